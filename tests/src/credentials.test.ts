@@ -9,7 +9,8 @@ import { test } from 'node:test';
 type Told = Readonly<{ name: string; code?: string; message?: string; milliseconds?: number }>;
 
 /**
- * What the process reported, and how it ended. It finds no credentials and no metadata server, and looks for neither.
+ * Returns the child process's reports and exit code. The process has no credentials, and metadata server detection is
+ * disabled.
  */
 async function run(client: string, credentials?: string) {
   const home = await mkdtemp(join(tmpdir(), 'no-credentials-'));
@@ -42,7 +43,7 @@ async function run(client: string, credentials?: string) {
 
 const TEXT = /Could not load the default credentials/;
 
-/** The code of each; undefined: it does not reject with one of ours. */
+/** The expected error for each client. `code` is undefined if the call does not reject with a library error. */
 const CLIENTS: readonly (readonly [string, code: string | undefined, text: RegExp])[] = [
   ['publish', 'PUBLISH_DENIED', TEXT],
   ['task', 'TASK_QUEUE_FORBIDDEN', TEXT],
@@ -60,7 +61,7 @@ const CLIENTS: readonly (readonly [string, code: string | undefined, text: RegEx
 ];
 
 for (const [client, code, text] of CLIENTS) {
-  test(`without credentials ${client} fails for that call alone, says why, and the process goes on`, async () => {
+  test(`without credentials, the ${client} call reports the problem and does not crash the process`, async () => {
     const { told, code: exitCode, err } = await run(client);
     const [first] = told;
     assert.equal(first?.code, code, JSON.stringify(told));
@@ -71,16 +72,16 @@ for (const [client, code, text] of CLIENTS) {
   });
 }
 
-test('a client that found no credentials looks again at the next call', async () => {
+test('a client that found no credentials searches for them again on the next call', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'credentials-'));
   const file = join(folder, 'key.json');
-  // A key that cannot sign: it is found, so the error is no longer that credentials are missing.
+  // This key cannot sign requests. But the client finds it, so the error is no longer about missing credentials.
   await writeFile(
     file,
     JSON.stringify({ type: 'service_account', client_email: 'a@b', private_key: 'none' }),
   );
   try {
-    // Side by side, because each second call waits for its bound: no server answers it.
+    // Runs the clients concurrently, because no server responds and each second call waits for its timeout.
     const runs = ['publish', 'task', 'claim', 'ledger'].map(async (client) => {
       const { told, code } = await run(client, file);
       assert.deepEqual([code, told.length], [0, 2], client);

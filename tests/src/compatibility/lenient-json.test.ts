@@ -1,4 +1,4 @@
-/** The warning is logged once in a process, so the program runs in its own. */
+/** The warning is logged once per process, so the program runs in a separate process. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';

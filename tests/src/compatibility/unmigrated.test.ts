@@ -44,7 +44,7 @@ const COMMAND = /Run "pubsub-guarantees upgrade"/;
 async function open(t: TestContext, loads: RegExp) {
   const { now, documents } = readFixture('firestore.json') as { now: number; documents: Documents };
   const wall = settableClock(now);
-  // Only `advance` moves the monotonic time, so a slow machine cannot expire a cached finding.
+  // Only `advance` moves the monotonic time, so a slow machine cannot expire a cached check result.
   const clock = { ...wall, monotonic: () => wall.now() - now };
   const server = await startFirestore({ clock: wall });
   const firestore = clientOf(server.address);
@@ -125,7 +125,7 @@ function denyQueries(firestore: Firestore, collection: string): () => void {
   return () => void (client.requestStream = requestStream);
 }
 
-test('an old stream waits without restarting, and continues after the upgrade in the same process', async (t) => {
+test('messages of an unmigrated stream are retried, and succeed after the upgrade without a restart', async (t) => {
   const world = await open(t, STREAMS);
   for (const number of [1, 2, 3]) assert.equal(await world.deliver('idle', number), WAITS);
   assert.equal(world.errors().length, 3);
@@ -139,7 +139,7 @@ test('an old stream waits without restarting, and continues after the upgrade in
   assert.deepEqual(world.handled, ['new 1', 'idle 3']);
 });
 
-test('an old stream is not restarted inside a transaction either', async (t) => {
+test('reading an unmigrated stream inside a transaction fails with STORE_NOT_MIGRATED', async (t) => {
   const { stores } = await open(t, STREAMS);
   const ref = { consumer: CONSUMER, source: SOURCE, key: 'idle' };
   await assert.rejects(
@@ -148,7 +148,7 @@ test('an old stream is not restarted inside a transaction either', async (t) => 
   );
 });
 
-test('a duplicate with unpublished old inbox rows waits, and publishes them after the upgrade', async (t) => {
+test('a duplicate with unmigrated inbox rows is retried, and publishes the rows after the upgrade', async (t) => {
   const world = await open(t, INBOX);
   assert.equal(await world.deliverOnce('inbox-unpublished'), WAITS);
   assert.match(world.errors()[0] ?? '', COMMAND);
@@ -189,7 +189,7 @@ for (const [data, loads, sweep] of [
   });
 }
 
-test('the error about a single old document names the command', async (t) => {
+test('the error for an unmigrated schedule or outbox row names the upgrade command', async (t) => {
   const { firestore, stores } = await open(t, /-schedules\/|-outbox-rows\//);
   const firstId = async (query: { get(): Promise<{ docs: { id: string }[] }> }) =>
     (await query.get()).docs[0]?.id ?? '';
@@ -202,7 +202,7 @@ test('the error about a single old document names the command', async (t) => {
   );
 });
 
-test('without old data, the checks make five queries per process', async (t) => {
+test('the checks for unmigrated data make five queries per process if there is none', async (t) => {
   const { firestore, stores, advance, deliver, deliverOnce } = await open(t, NOTHING);
   const checkAll = () =>
     Promise.all(
@@ -215,12 +215,12 @@ test('without old data, the checks make five queries per process', async (t) => 
   // Only the stream's own document is read.
   for (const key of ['a', 'b', 'c']) assert.equal(await readsOf(firestore, () => deliver(key, 1)), 1);
   await deliverOnce('m');
-  // The claim and the current rows, plus the check of the inbox's own store on its first duplicate.
+  // Reads the claim and the current rows. The inbox's first duplicate also checks for unmigrated rows.
   assert.equal(await readsOf(firestore, () => deliverOnce('m')), 3);
   assert.equal(await readsOf(firestore, () => deliverOnce('m')), 2);
 });
 
-test('redeliveries to an old stream add no reads, and the cost ends after the upgrade', async (t) => {
+test('the check for an unmigrated stream is cached, and its extra reads stop after the upgrade', async (t) => {
   const world = await open(t, STREAMS);
   const readsFor = (key: string) => readsOf(world.firestore, () => world.deliver(key, 1));
   assert.deepEqual([await readsFor('idle'), await readsFor('idle'), await readsFor('a')], [4, 1, 2]);
@@ -229,7 +229,7 @@ test('redeliveries to an old stream add no reads, and the cost ends after the up
   assert.deepEqual([await readsFor('b'), await readsFor('c')], [3, 1]);
 });
 
-test('a failed check is not taken as clean', async (t) => {
+test('a failed check for unmigrated data causes a retry and is not cached as a pass', async (t) => {
   const world = await open(t, /-order\/|-outbox\/|-claims\//);
   const ref = { consumer: CONSUMER, source: SOURCE, key: 'idle' };
   let allow = denyQueries(world.firestore, 'pubsub-guarantees-order-keys');

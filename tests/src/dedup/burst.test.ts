@@ -17,19 +17,21 @@ import { aContext, aMessage, memoryLog } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 const DUPLICATES = 300;
 const WITHIN_MS = 1_000;
-/** The shortest ack deadline there is: later, the burst would come again. */
+/** Pub/Sub's minimum ack deadline. A slower burst would be redelivered. */
 const ACK_DEADLINE_MS = 10_000;
-/** As many messages as duplicates, each of a few ten times, and one message alone. */
+/**
+ * The numbers of distinct messages in a burst: one per duplicate, 30 with ten duplicates each, and a single message.
+ */
 const IDS = [DUPLICATES, 30, 1] as const;
-/** Bursts are sent until one is answered in time: a busy machine may need several. */
+/** The maximum number of bursts. A busy machine may need several before one finishes in time. */
 const BURSTS = 8;
 
-/** As a subscription brings them long after a good ack: hundreds at once. */
+/** Delivers hundreds of duplicates at once, as a subscription can do long after a successful ack. */
 async function burst(t: TestContext, store: ClaimStore, ids: number): Promise<void> {
   const clock = systemClock();
   const log = memoryLog();
@@ -64,7 +66,8 @@ async function burst(t: TestContext, store: ClaimStore, ids: number): Promise<vo
   t.diagnostic(`${DUPLICATES} duplicates of ${ids} messages: ${shown.join(', ')}`);
   assert.equal(runs, ids, 'no duplicate runs');
   assert.deepEqual(log.lines, [], 'nothing is contended');
-  // Where the machine was never free enough, the test judges the CPU time of this process, which is client and server.
+  // If the machine is too busy for any burst to finish in time, uses the CPU time of this process, which is both client
+  // and server.
   const [fastest, cheapest] = [Math.min(...times), Math.min(...ownTimes)];
   const isInTime = fastest < WITHIN_MS || (fastest < ACK_DEADLINE_MS && cheapest < WITHIN_MS);
   assert.ok(isInTime, `never within ${WITHIN_MS} ms: ${shown.join(', ')}`);
@@ -78,7 +81,7 @@ test(within('Firestore'), async (t) => {
   const [host = '', port] = server.address.split(':');
   const firestore = new Firestore({ projectId: 'demo-project', host, port: Number(port), ssl: false });
   try {
-    // On a busy machine the first 300 claims, with cold client and server, outlast the usual bound.
+    // On a busy machine, the first 300 claims exceed the default timeout while the client and server warm up.
     for (const ids of IDS) await burst(t, firestoreClaims(firestore, { callTimeout: '30s' }), ids);
   } finally {
     await firestore.terminate();
@@ -101,7 +104,7 @@ if (!hasRedisServer()) {
   });
 }
 
-/** Deliveries of one key in one process, over documents that count what reaches them. */
+/** Sets up concurrent deliveries of one key in one process, on a document store that records its calls. */
 function together(plan: Parameters<typeof faultyDocuments>[2] = () => undefined) {
   const clock = systemClock();
   const documents = faultyDocuments(memoryDocuments({ clock }), clock, plan);
@@ -117,14 +120,14 @@ function together(plan: Parameters<typeof faultyDocuments>[2] = () => undefined)
   return { deliver, calls: documents.calls, runs: () => runs };
 }
 
-test('deliveries of one key that arrive together ask once: one runs, the others wait for it', async () => {
+test('concurrent deliveries of one key share a claim request, and only one runs the handler', async () => {
   const { deliver, calls, runs } = together();
   assert.deepEqual(await deliver('x', 'x', 'x'), [ack(), ack('duplicate'), ack('duplicate')]);
   assert.equal(runs(), 1);
   assert.deepEqual(calls, ['create claim', 'update done', 'create claim', 'read']);
 });
 
-test('of deliveries of a done key that arrive together each is judged by its own data', async () => {
+test('concurrent duplicates of a completed key are each checked for conflicting data', async () => {
   const { deliver, calls, runs } = together();
   await deliver('x');
   const outcomes = await deliver('x', 'other', 'x');
@@ -134,7 +137,7 @@ test('of deliveries of a done key that arrive together each is judged by its own
   assert.deepEqual(calls.slice(2), ['create claim', 'read']);
 });
 
-test('deliveries of one key that arrive together are all retried when the store is down, and the next one asks anew', async () => {
+test('concurrent deliveries of one key are all retried if the store is down, and a later one succeeds', async () => {
   let isDown = true;
   const { deliver, runs } = together(() => (isDown ? { kind: 'refused' } : undefined));
   for (const outcome of await deliver('x', 'x', 'x')) {

@@ -1,6 +1,4 @@
-/**
- * The money of docs/costs.md follows from the operations that other tests count and the prices that the page names.
- */
+/** Checks that the costs in docs/costs.md follow from the page's prices and the operations that other tests count. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
@@ -10,7 +8,10 @@ const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'u
 
 type Operations = Readonly<{ R?: number; W?: number; D?: number }>;
 
-/** As counted: by costs.test.ts, firestore.test.ts, firestore-inbox.test.ts and order/firestore.test.ts. */
+/**
+ * The operation counts verified by costs.test.ts, firestore.test.ts, firestore-inbox.test.ts and
+ * order/firestore.test.ts.
+ */
 const COUNTED: readonly (readonly [row: string, formula: string, operations: Operations])[] = [
   ['Deduplication or inbox, new message', '10 × (2 W + D)', { W: 2, D: 1 }],
   ['Duplicate, if failed writes are billed', '10 × (W + R)', { W: 1, R: 1 }],
@@ -21,10 +22,10 @@ const COUNTED: readonly (readonly [row: string, formula: string, operations: Ope
 const dollars = (amount: number): string => `$${amount.toFixed(2)}`;
 
 for (const [row, formula, { R = 0, W = 0, D = 0 }] of COUNTED) {
-  test(`a million messages, ${row}: the dollars are those of the operations`, () => {
+  test(`the documented cost per million messages matches the operation count: ${row}`, () => {
     const [, said = '', ...amounts] = rowOf(page, row);
     assert.ok(said.includes(formula), `${said}, expected ${formula}`);
-    // A million operations are ten times a hundred thousand.
+    // Prices are per 100,000 operations, so a million operations cost ten times as much.
     const expected = documentedPrices(page).map((price) =>
       dollars(10 * (R * price.R + W * price.W + D * price.D)),
     );
@@ -34,12 +35,12 @@ for (const [row, formula, { R = 0, W = 0, D = 0 }] of COUNTED) {
 
 const gibibytesOf = (store: string): number => (documentedStorage(page, store) * 1_000_000) / 2 ** 30;
 
-test('a million messages: what is kept for them in Redis is what the page says', () => {
+test('the documented Redis storage per million messages matches the record size', () => {
   const hours = Math.round(gibibytesOf('Deduplication in Redis') * 8 * 24);
   assert.equal(rowOf(page, 'Redis')[2], `${hours} GiB-hours`);
 });
 
-test('a million messages: what is kept for them in Firestore costs what the page says', () => {
+test('the documented Firestore storage cost per million messages matches the record size', () => {
   const [, , ...amounts] = rowOf(page, 'Deduplication records');
   const gibibytes = gibibytesOf('Deduplication or inbox in Firestore');
   assert.deepEqual(

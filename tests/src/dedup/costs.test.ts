@@ -1,6 +1,6 @@
 /**
- * Counts a message's store operations, its bytes on the wire and its stored bytes, which docs/costs.md quotes.
- * Operations are exact.
+ * Counts a message's store operations, network bytes and stored bytes, which docs/costs.md quotes. Operation counts
+ * must match exactly.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -30,11 +30,11 @@ process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
 const MESSAGES = 50;
 const clock = systemClock();
-/** As long as the service's IDs are. */
+/** Returns an ID with the same length as a real Pub/Sub message ID. */
 const idOf = (number: number): string => String(1_234_567_890_000_000 + number);
 const messageOf = (number: number) => aMessage(idOf(number), { dedupId: `order-${idOf(number)}` });
 
-/** Delivers each message of a range once; answers whether all ended as `reason` says. */
+/** Delivers each message of a range once, and asserts that each is acknowledged with `reason`. */
 async function deliverAll(store: ClaimStore, from: number, reason: 'handled' | 'duplicate'): Promise<void> {
   const handler = compose(async () => ack(), [dedup(store, { clock })]);
   for (let number = from; number < from + MESSAGES; number += 1) {
@@ -42,13 +42,13 @@ async function deliverAll(store: ClaimStore, from: number, reason: 'handled' | '
   }
 }
 
-/** Allows a quarter either way: a new client version changes a few bytes, and a regression changes more. */
+/** Allows a 25% deviation: a new client version changes a few bytes, and a regression changes more. */
 function assertNear(what: string, value: number, expected: number): void {
   const isNear = Math.abs(value - expected) <= expected / 4;
   assert.ok(isNear, `${what}: ${value.toFixed(1)}, expected about ${expected}`);
 }
 
-test('memory: a fresh message is a create and an update, a duplicate a failed create and a read', async () => {
+test('memory: a new message costs a create and an update, and a duplicate a failed create and a read', async () => {
   const documents = faultyDocuments(memoryDocuments({ clock }), clock, () => undefined);
   const handler = compose(async () => ack(), [dedup(documentClaims(documents, clock, 5_000), { clock })]);
   await handler(messageOf(1), aContext(clock));
@@ -58,7 +58,7 @@ test('memory: a fresh message is a create and an update, a duplicate a failed cr
 });
 
 const skip = hasRedisServer() ? false : 'redis-server is not installed';
-test('Redis: two commands for a fresh message and one for a duplicate, and their bytes', {
+test('Redis: a new message costs two commands and a duplicate one, with the expected byte counts', {
   skip,
 }, async (t) => {
   const server = await startRedis();
@@ -111,13 +111,13 @@ test('Redis: two commands for a fresh message and one for a duplicate, and their
   assertNear('kept', kept, expected.kept);
 });
 
-/** Counts what goes through: the embedded server is behind it. */
+/** Starts a TCP proxy in front of the embedded server that counts the bytes in each direction. */
 async function counting(t: TestContext, port: number) {
   const bytes = { sent: 0, answered: 0 };
   const server = createServer((socket) => {
     const inner = dial(port, '127.0.0.1').on('error', () => socket.destroy());
     socket.on('error', () => inner.destroy());
-    // Small frames must not wait for each other.
+    // Disables Nagle's algorithm, which would delay small frames.
     socket.setNoDelay();
     inner.setNoDelay();
     socket.on('data', (chunk: Buffer) => (bytes.sent += chunk.length));
@@ -129,7 +129,7 @@ async function counting(t: TestContext, port: number) {
   return { bytes, port: (server.address() as AddressInfo).port };
 }
 
-test('Firestore: two writes for a fresh message, a failed write and a read for a duplicate, and their bytes', async (t) => {
+test('Firestore: a new message costs two writes, and a duplicate costs a failed write and a read', async (t) => {
   const server = await startFirestore({ clock });
   const [host = '', inner] = server.address.split(':');
   const { bytes, port } = await counting(t, Number(inner));
@@ -168,7 +168,10 @@ test('Firestore: two writes for a fresh message, a failed write and a read for a
   assertNear('kept', kept, expected.kept);
 });
 
-/** https://cloud.google.com/firestore/docs/storage-size: without indexes, which are off for this collection. */
+/**
+ * Computes a document's size by https://cloud.google.com/firestore/docs/storage-size. Excludes indexes, which are
+ * disabled for this collection.
+ */
 function storedBytes(path: string, data: DocumentData): number {
   const text = (value: string): number => Buffer.byteLength(value) + 1;
   const name = path.split('/').reduce((sum, part) => sum + text(part), 16);

@@ -17,7 +17,7 @@ import { refusal } from '#shared/fixtures/refusal.ts';
 
 type Options = Partial<DedupOptions> & { store?: ClaimStore };
 
-/** One worker's pipeline and a count of its runs. */
+/** Creates a worker's deduplicating pipeline, and counts its handler runs. */
 function worker(clock: VirtualClock, store: ClaimStore, handler: Handler, options: Options = {}) {
   let runs = 0;
   const counted: Handler = (message, context) => {
@@ -31,8 +31,8 @@ function worker(clock: VirtualClock, store: ClaimStore, handler: Handler, option
 const errorOf = (outcome: Outcome): unknown => (outcome.kind === 'ack' ? undefined : outcome.error);
 const done: Handler = async () => ack();
 
-describe('once', () => {
-  test('runs a fresh message and acks its duplicate without running it', async () => {
+describe('dedup', () => {
+  test('handles a new message and acks its duplicate without running the handler', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     assert.deepEqual(await deliver(aMessage('1'), aContext(clock)), ack('handled'));
@@ -41,7 +41,7 @@ describe('once', () => {
     assert.equal(clock.pending(), 0, 'no timer is left behind');
   });
 
-  test('takes two message IDs with one dedupId for the same message', async () => {
+  test('treats two message IDs with the same dedupId as duplicates', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     await deliver(aMessage('1', { dedupId: 'order-1' }), aContext(clock));
@@ -50,7 +50,7 @@ describe('once', () => {
     assert.equal(runs(), 2);
   });
 
-  test('gives the handler a fencing token that grows with every claim, and a signal', async () => {
+  test('gives the handler an abort signal and a fencing token that increases with every claim', async () => {
     const clock = virtualClock();
     const tokens: bigint[] = [];
     const { deliver } = worker(clock, memoryClaims({ clock }), async (_message, context) => {
@@ -72,7 +72,7 @@ describe('once', () => {
     assert.equal(runs(), 0);
   });
 
-  test('unpaired surrogates are no dedupId: as bytes they are all the same', async () => {
+  test('dead-letters a message whose dedupId contains an unpaired surrogate', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     for (const dedupId of ['order \ud800', 'order \udc00', '\udc00\ud800']) {
@@ -84,7 +84,7 @@ describe('once', () => {
     assert.equal(runs(), 1);
   });
 
-  test('does not begin with too little of the delivery left, says which setting asks for more, and keeps nothing', async () => {
+  test('skips the handler and releases the claim if less than minimumHandlerTime remains', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const { deliver, runs } = worker(clock, store, done);
@@ -96,7 +96,7 @@ describe('once', () => {
     assert.equal(clock.monotonic(), 0, 'at once');
   });
 
-  test('does not begin for a delivery that is over, and keeps nothing', async () => {
+  test('skips the handler and leaves no claim if the delivery is already aborted', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const { deliver, runs } = worker(clock, store, done);
@@ -107,7 +107,7 @@ describe('once', () => {
     assert.equal(clock.monotonic(), 0, 'at once');
   });
 
-  test('releases at once on retry, on a dead letter and on anything thrown', async () => {
+  test('releases the claim immediately if the handler retries, dead-letters or throws', async () => {
     const outcomes: Handler[] = [
       async () => retry(new Error('not now')),
       async () => deadLetter(new PermanentError('BAD', 'never')),
@@ -123,7 +123,7 @@ describe('once', () => {
     }
   });
 
-  test('a conflict names both message IDs and follows the policy', async () => {
+  test('a conflict follows the onConflict option, and its error names both message IDs', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     await worker(clock, store, done).deliver(aMessage('1', { dedupId: 'd', text: 'A' }), aContext(clock));
@@ -141,7 +141,7 @@ describe('once', () => {
     assert.deepEqual(await byPolicy('process'), [ack(), 1]);
   });
 
-  test('refuses a window that cannot work, naming the option', () => {
+  test('rejects invalid options with an error that names the option', () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const refused: [Partial<DedupOptions>, RegExp][] = [
@@ -164,7 +164,7 @@ describe('once', () => {
     }
   });
 
-  test('does not count as done what no stage has published', async () => {
+  test('fails with NOT_PUBLISHED if the handler returns messages that no stage publishes', async () => {
     const clock = virtualClock();
     const { deliver } = worker(clock, memoryClaims({ clock }), async () =>
       ack('handled', [{ topic: 't', data: Buffer.from('x'), attributes: {} }]),
@@ -173,7 +173,7 @@ describe('once', () => {
     assert.equal(codeOf(errorOf(outcome)), 'NOT_PUBLISHED');
   });
 
-  test('a store that is down is a retry, or a marked run where that is asked for', async () => {
+  test("retries if the store is down, or runs as a possible duplicate with onStoreUnavailable: 'process'", async () => {
     const clock = virtualClock();
     const store = documentClaims(
       faultyDocuments(memoryDocuments({ clock }), clock, () => ({ kind: 'refused' })),
@@ -197,7 +197,7 @@ describe('once', () => {
     assert.deepEqual(marks, [true]);
   });
 
-  test('a store that hangs is unavailable within five seconds', async () => {
+  test('fails with STORE_UNAVAILABLE after five seconds if the store hangs', async () => {
     const clock = virtualClock();
     const never = faultyDocuments(memoryDocuments({ clock }), clock, () => ({
       kind: 'none',
@@ -209,7 +209,7 @@ describe('once', () => {
     assert.equal(clock.monotonic(), 5_000);
   });
 
-  test('processes a message whose record is unrecognised, with a warning under each event name', async () => {
+  test('handles a message whose record is unrecognised, and logs dedup_unrecognised and dedup_foreign', async () => {
     const clock = virtualClock();
     const log = memoryLog();
     const unrecognised: ClaimStore = {
@@ -222,7 +222,7 @@ describe('once', () => {
     assert.deepEqual(log.events(), ['dedup_unrecognised', 'dedup_foreign']);
   });
 
-  test('repeats a completion of unknown outcome, and then leaves the claim alone', async () => {
+  test('tries a completion with an unknown outcome three times and does not release the claim', async () => {
     const clock = virtualClock();
     let completions = 0;
     let releases = 0;
@@ -243,7 +243,7 @@ describe('once', () => {
     assert.deepEqual([completions, releases], [3, 0]);
   });
 
-  test('costs two writes and no read when fresh, a failed create and a read when done', async () => {
+  test('a new message costs two writes, and a duplicate costs a failed create and a read', async () => {
     const clock = virtualClock();
     const documents = faultyDocuments(memoryDocuments({ clock }), clock, () => undefined);
     const { deliver } = worker(clock, documentClaims(documents, clock, 5_000), done);
@@ -254,7 +254,7 @@ describe('once', () => {
   });
 });
 
-describe('waiting', () => {
+describe("waiting for another delivery's claim", () => {
   const slow =
     (clock: VirtualClock, milliseconds: number): Handler =>
     async () => {
@@ -262,7 +262,7 @@ describe('waiting', () => {
       return ack();
     };
 
-  test('any number of duplicates of a running message share one poll and are acked when it is done', async () => {
+  test('duplicates of a running message share one poll and are acked when it completes', async () => {
     const clock = virtualClock();
     const documents = faultyDocuments(memoryDocuments({ clock }), clock, () => undefined);
     const store = documentClaims(documents, clock, 5_000);
@@ -278,11 +278,12 @@ describe('waiting', () => {
       ['handled', ...others.map(() => 'duplicate')],
     );
     assert.equal(two.runs(), 0);
-    // 250 ms, 500 ms, 1 s, then every 2 s; a failed create and a read each, and the completion.
+    // Polls wait 250 ms, 500 ms, 1 s and then 2 s each. A poll costs a failed create and a read, and the completion
+    // adds one call.
     assert.ok(documents.calls.length - before <= 2 * 9 + 1, `${documents.calls.length - before} calls`);
   });
 
-  test('in one process the end of the run ends the wait at once', async () => {
+  test('a duplicate in the same process stops waiting as soon as the handler finishes', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), slow(clock, 10_100));
     const both = [deliver(aMessage('1'), aContext(clock)), deliver(aMessage('1'), aContext(clock))];
@@ -291,7 +292,7 @@ describe('waiting', () => {
     assert.equal(runs(), 1);
   });
 
-  test('stops waiting after its budget, saying that another delivery has it', async () => {
+  test('a duplicate fails with IN_PROGRESS_ELSEWHERE when its wait budget runs out', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const running = worker(clock, store, slow(clock, 50_000)).deliver(aMessage('1'), aContext(clock));
@@ -301,7 +302,7 @@ describe('waiting', () => {
     assert.deepEqual(await clock.until(running), ack());
   });
 
-  test('a delivery that shares the poll of the one that gets the claim is not acked before that one is done', async () => {
+  test('duplicates that share a poll are not acked until one of them completes the message', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const after =
@@ -332,9 +333,9 @@ describe('waiting', () => {
     assert.ok(doneAt > 0 && ackedAt.every((at) => at >= doneAt), `${ackedAt.join(', ')} before ${doneAt}`);
   });
 
-  test('a store that refuses every write while no delivery holds the key is polled ever less often', async () => {
+  test('polling backs off if the store rejects every write although no claim exists', async () => {
     const clock = virtualClock();
-    // As Firestore does with ABORTED for as long as something else has the document.
+    // Simulates Firestore, which returns ABORTED while another operation locks the document.
     const documents = faultyDocuments(memoryDocuments({ clock }), clock, () => undefined);
     const refusing = { ...documents, create: async () => ({ kind: 'refused' }) as const };
     const { deliver } = worker(clock, documentClaims(refusing, clock, 5_000), done);
@@ -343,7 +344,7 @@ describe('waiting', () => {
     assert.ok(documents.calls.length <= 50, `${documents.calls.length} reads`);
   });
 
-  test('a machine that was suspended while it claimed does not begin under a claim that may be over', async () => {
+  test('does not run the handler if the machine was suspended for a whole lease while claiming', async () => {
     const clock = virtualClock();
     const inner = memoryClaims({ clock });
     const store: ClaimStore = {
@@ -364,7 +365,7 @@ describe('waiting', () => {
     assert.equal(outcome.kind === 'retry' && codeOf(outcome.error), 'LEASE_LOST');
   });
 
-  test('a claim that was got after waiting longer than a lease has a whole lease', async () => {
+  test('a claim acquired after waiting longer than the lease duration gets a full lease', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const failing: Handler = async () => {
@@ -378,7 +379,7 @@ describe('waiting', () => {
     assert.deepEqual(await clock.until(waiting), ack());
   });
 
-  test('another waiter polls when the one that polled has run out of time', async () => {
+  test('another waiting duplicate takes over the shared poll when the polling delivery times out', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const running = worker(clock, store, slow(clock, 20_000)).deliver(aMessage('1'), aContext(clock));
@@ -390,7 +391,7 @@ describe('waiting', () => {
     assert.deepEqual(await clock.until(Promise.all([running, long])), [ack(), ack('duplicate')]);
   });
 
-  test('a waiter with other data gets a conflict from the shared poll of a waiter with the same data', async () => {
+  test('a waiting duplicate with different data gets a conflict even if it shares a poll', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const message = (id: string, text: string) => aMessage(id, { dedupId: 'd', text });

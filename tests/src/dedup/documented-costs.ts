@@ -1,5 +1,5 @@
 /**
- * Reads figures from docs/costs.md, so that tests can compare them with what they count. `page` is the page's text.
+ * Reads figures from docs/costs.md, so that tests can compare them with their own counts. `page` is the page's text.
  */
 import assert from 'node:assert/strict';
 
@@ -14,7 +14,9 @@ export function rowOf(page: string, name: string): readonly string[] {
 /** The bytes that a store keeps for one message. */
 export const documentedStorage = (page: string, name: string): number => numberOf(rowOf(page, name)[3] ?? '');
 
-/** List prices in dollars by region: of 100,000 reads, writes and deletes, and of a GiB for a month. */
+/**
+ * Returns each region's list prices in dollars: per 100,000 reads, writes and deletes, and per GiB-month of storage.
+ */
 export function documentedPrices(
   page: string,
 ): readonly Readonly<{ R: number; W: number; D: number; S: number }>[] {

@@ -15,7 +15,7 @@ import type { DedupOptions } from '#shared/dedup/settings.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
-test('B10: copies that a publisher’s retries made run once by their dedupId, and not without one', async () => {
+test('B10: copies created by publisher retries are deduplicated only if they have a dedupId', async () => {
   const clock = virtualClock();
   const runs: string[] = [];
   const deliver = compose(
@@ -25,7 +25,7 @@ test('B10: copies that a publisher’s retries made run once by their dedupId, a
     },
     [dedup(memoryClaims({ clock }), { clock })],
   );
-  // Stored, answered UNAVAILABLE, and sent again: three messages of the broker's, one of the publisher's.
+  // The broker stored the message but returned UNAVAILABLE, so the publisher retried. One message now has three IDs.
   const copies = ['101', '102', '103'];
   const named = copies.map((id) => deliver(aMessage(id, { dedupId: 'order-7' }), aContext(clock)));
   const outcomes = await clock.until(Promise.all(named));
@@ -35,7 +35,7 @@ test('B10: copies that a publisher’s retries made run once by their dedupId, a
   assert.deepEqual(runs, ['101', ...copies], 'the message ID says nothing of the copies');
 });
 
-test('B36: no server listens where Redis should be: a retry, or a marked run where that is asked for', async () => {
+test('B36: an unreachable Redis causes a retry, or a possibleDuplicate run if the option allows it', async () => {
   const port = await freePort();
   const redis = new Redis(port, '127.0.0.1', { retryStrategy: () => 50 }).on('error', () => {});
   const marks: unknown[] = [];

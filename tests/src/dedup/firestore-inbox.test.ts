@@ -24,7 +24,7 @@ import { watchSelected } from '../servers/firestore-client.ts';
 
 type Server = Readonly<{ address: string; close(): Promise<void> }>;
 
-// The client looks for Google's metadata server even when it talks to an emulator, and warns that there is none.
+// Without this, the client probes for Google's metadata server and logs a warning, even with an emulator.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 const connect = (server: Server): Firestore => {
@@ -41,7 +41,7 @@ function suite(name: string, start: () => Promise<Server>): void {
       await firestore.terminate();
       await server.close();
     };
-    // Collections of their own: another emulator keeps what earlier runs left behind.
+    // Uses unique collection names, because an external emulator keeps the data of earlier runs.
     const run = `${process.pid}-${Date.now()}`;
     const patient = { callTimeout: '60s' } as const;
     const outbox = firestoreOutbox(firestore, { rows: `rows-${run}`, streams: `streams-${run}`, ...patient });
@@ -69,11 +69,13 @@ suite('the local stack’s Firestore', () => startFirestore({ clock: systemClock
 
 const official = process.env['TEST_FIRESTORE_EMULATOR_HOST'];
 if (official === undefined) {
-  test('the inbox in another Firestore', { skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set' }, () => {});
+  test('the inbox in an external Firestore emulator', {
+    skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set',
+  }, () => {});
 } else {
   suite(`Firestore at ${official}`, async () => {
     const server = { address: official, close: async () => {} };
-    // A Java that has just started needs longer for its first commit than an operation may take.
+    // Warms up the Java emulator, whose first commit takes longer than the operation timeout.
     const firestore = connect(server);
     await firestore.doc('accounts/warm').set({});
     await firestore.terminate();
@@ -81,7 +83,7 @@ if (official === undefined) {
   });
 }
 
-/** Adds ten to one account, in a Firestore that fails as the rules say. */
+/** Sets up a handler that adds ten to one account, in a Firestore with the given fault rules. */
 async function bank(
   t: TestContext,
   options: {
@@ -118,9 +120,9 @@ async function bank(
     transaction.set(account, { balance: balance(await transaction.get(account)) + 10 });
     return options.handler === undefined ? ack() : options.handler(message, context);
   };
-  // Its timers may fire early by its own time, which the end of a lease allows for.
+  // This clock's timers may fire slightly early, which the lease expiry tolerates.
   const clock = { ...time, monotonic: time.now };
-  /** A call is waited for: on a busy machine an answer is late although the store is there. */
+  /** Uses a long call timeout, because a busy machine can delay a healthy store's response. */
   const storeWith = (own: FirestoreInboxOptions = {}) =>
     firestoreInbox(firestore, { callTimeout: '60s', ...own });
   const deliverWith = (inboxStore: ReturnType<typeof storeWith>): ((id?: string) => Promise<Outcome>) => {
@@ -135,11 +137,11 @@ async function bank(
   return { firestore, faults, store, calls, deliver, deliverPatiently, read, runs: () => runs };
 }
 
-/** Rules about the commit of the handler alone: its first write names it. */
+/** Matches only the handler's commit, whose first write is to an account. */
 const commit = { method: 'Commit', resource: '*/accounts/*' };
 const said = (outcome: Outcome): string => (outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error));
 
-test('cost: beside the handler’s read a fresh message is two commits, a duplicate one and a read', async (t) => {
+test('the inbox adds two commits for a new message, and one commit and one read for a duplicate', async (t) => {
   const { deliver, calls } = await bank(t);
   assert.equal(said(await deliver()), 'handled');
   assert.deepEqual(calls, { batchGetDocuments: 1, commit: 2 });
@@ -147,7 +149,7 @@ test('cost: beside the handler’s read a fresh message is two commits, a duplic
   assert.deepEqual(calls, { batchGetDocuments: 2, commit: 3 });
 });
 
-test('cost with messages: one commit more, which removes them; a duplicate also looks for what is left', async (t) => {
+test('outgoing messages add one commit, and a duplicate adds one query for unpublished rows', async (t) => {
   const publisher = memoryPublisher();
   const message = { topic: 'out', data: Buffer.from('x'), attributes: {} };
   const { deliver, calls } = await bank(t, {
@@ -163,7 +165,7 @@ test('cost with messages: one commit more, which removes them; a duplicate also 
   assert.deepEqual(calls, { batchGetDocuments: 3, commit: 5, runQuery: 3 });
 });
 
-test('the look for messages that are left asks for the state and the lease of a row, and not for its message', async (t) => {
+test('the query for unpublished rows selects their state and lease fields but not the message', async (t) => {
   const { deliver, firestore } = await bank(t, {
     inbox: { publisher: { publish: () => Promise.reject(new Error('down')) } },
     handler: async () => ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]),
@@ -182,7 +184,7 @@ for (const [what, action] of [
   ['that is said to be aborted, and is not', { type: 'lose-reply', code: 'ABORTED' }],
   ['after which the connection breaks', { type: 'cut', when: 'after' }],
 ] as const) {
-  test(`a commit ${what} is found: acked, its effect happened once, its messages leave`, async (t) => {
+  test(`a commit ${what} is detected, so its effect and publish happen once`, async (t) => {
     const publisher = memoryPublisher();
     const { deliver, read, runs, faults } = await bank(t, {
       rules: [{ ...commit, nth: 1, action }],
@@ -200,14 +202,14 @@ for (const action of [
   { type: 'cut', when: 'before' },
   { type: 'fail', code: 'ABORTED' },
 ] as const) {
-  test(`a commit that never arrives (${action.type}) is made again by another run, and counts once`, async (t) => {
+  test(`a failed commit (${action.type}) is retried and its effect happens once`, async (t) => {
     const { deliver, read, faults } = await bank(t, { rules: [{ ...commit, nth: 1, action }] });
     assert.equal(said(await deliver()), 'handled');
     assert.deepEqual([await read(), faults.fired()], [10, [1]]);
   });
 }
 
-test('a store that answers no commit leaves nothing, and the claim is free for the next delivery', async (t) => {
+test('if every commit is aborted, nothing is written and the next delivery can claim the message', async (t) => {
   const { deliver, read, faults } = await bank(t, {
     rules: [{ ...commit, action: { type: 'fail', code: 'ABORTED' } }],
     store: { maxAttempts: 2 },
@@ -219,12 +221,12 @@ test('a store that answers no commit leaves nothing, and the claim is free for t
   assert.equal(await read(), 10);
 });
 
-test('B47: the heartbeat goes on beside the open transaction of a handler slower than its lease', async (t) => {
-  // Writes whose timers fire in one turn, as after a stall, are sent as batches.
+test("B47: the lease is renewed while a slow handler's transaction is open", async (t) => {
+  // Counts batch writes too. Writes in the same event loop turn, such as after a stall, are sent as a batch.
   const commits = (): number => (calls['commit'] ?? 0) + (calls['batchWrite'] ?? 0);
   const { deliver, read, calls, runs } = await bank(t, {
     inbox: { lease: '1s' },
-    // Two claims, and four renewals, one in each third of a lease.
+    // Waits for two claims and four renewals. A renewal is sent every third of a lease.
     handler: async () => {
       await until(() => commits() >= 6, 'the renewals');
       return ack();
@@ -236,7 +238,7 @@ test('B47: the heartbeat goes on beside the open transaction of a handler slower
   assert.ok(commits() >= 7, 'and one completion');
 });
 
-test('B47: a handler that takes too long is cut off, whether it watches its signal or not, and nothing of it is committed', async (t) => {
+test('B47: a handler that exceeds attemptTimeout commits nothing, even if it ignores its signal', async (t) => {
   let isSlow = true;
   const { deliver, deliverPatiently, read } = await bank(t, {
     store: { attemptTimeout: '100ms' },
@@ -251,7 +253,7 @@ test('B47: a handler that takes too long is cut off, whether it watches its sign
   assert.equal(await read(), 10);
 });
 
-test('a write of the handler’s that Firestore refuses is a retry with the reason, and frees the claim', async (t) => {
+test('a handler write that Firestore rejects fails with TRANSACTION_REFUSED and releases the claim', async (t) => {
   let isBad = true;
   const { deliver, read, firestore } = await bank(t, {
     handler: async (_message, { transaction }) => {
@@ -265,7 +267,7 @@ test('a write of the handler’s that Firestore refuses is a retry with the reas
   assert.equal(await read(), 10);
 });
 
-test('B34: record and row as stored: timestamps are the server’s; the record expires, the row never does', async (t) => {
+test('B34: the stored claim has an expiry, and the stored outbox row has server timestamps but no expiry', async (t) => {
   const { deliver, firestore, store } = await bank(t, {
     inbox: { publisher: { publish: () => Promise.reject(new Error('down')) } },
     handler: async () =>
@@ -306,7 +308,7 @@ test('B34: record and row as stored: timestamps are the server’s; the record e
   );
 });
 
-test('a record that is not ours is left alone: a retry, for processing it could be a second effect', async (t) => {
+test('an unrecognised claim record fails with UNRECOGNISED_CLAIM and does not run the handler', async (t) => {
   const { deliver, read, firestore, runs } = await bank(t);
   await deliver();
   const [record] = (await firestore.collection('pubsub-guarantees-claims').get()).docs;
@@ -315,7 +317,7 @@ test('a record that is not ours is left alone: a retry, for processing it could 
   assert.deepEqual([await read(), runs()], [10, 1]);
 });
 
-test('options that cannot work are refused, and codes of a commit say what is known', async (t) => {
+test('firestoreInbox rejects invalid options, and commit errors map to the right error codes', async (t) => {
   const { firestore } = await bank(t);
   for (const bad of [{ attemptTimeout: '271s' }, { attemptTimeout: '0s' }, { maxAttempts: 0 }] as const) {
     assert.throws(() => firestoreInbox(firestore, bad), refusal(Object.keys(bad)[0] ?? ''));

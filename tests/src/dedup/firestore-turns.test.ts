@@ -13,7 +13,7 @@ process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Rule = Pick<FaultRule, 'method' | 'action'>;
 
-/** `calls` counts by method since the last time. */
+/** Starts a Firestore server. `calls` returns the request count per method since its previous call. */
 async function bed(t: TestContext) {
   const faults = createFaults();
   const server = await startFirestore({ clock: systemClock(), faults });
@@ -41,7 +41,7 @@ const endings = (settled: readonly PromiseSettledResult<unknown>[]): unknown[] =
     one.status === 'fulfilled' ? 'ok' : isWriteRefused(one.reason) ? 'refused' : one.reason,
   );
 
-test('a write and a read alone go out as they are', async (t) => {
+test('a single write or read is sent without batching', async (t) => {
   const { turns, calls } = await bed(t);
   await turns.create('one', { n: 1 });
   assert.deepEqual(calls(), { Commit: 1 });
@@ -49,7 +49,7 @@ test('a write and a read alone go out as they are', async (t) => {
   assert.deepEqual(calls(), { BatchGetDocuments: 1 });
 });
 
-test('writes of one turn share requests, and each is applied or refused by itself', async (t) => {
+test('writes in one event loop turn are batched, and each succeeds or fails independently', async (t) => {
   const { turns, calls } = await bed(t);
   const { writeTime } = await turns.create('there', { n: 1 });
   calls();
@@ -77,13 +77,13 @@ test('writes of one turn share requests, and each is applied or refused by itsel
   assert.deepEqual(calls(), { BatchWrite: 1, BatchGetDocuments: 1 });
 });
 
-test('writes of one turn to one document: the first is applied, the others are refused', async (t) => {
+test('only the first of several creates of one document in the same turn succeeds', async (t) => {
   const { turns } = await bed(t);
   const settled = await Promise.allSettled([1, 2, 3].map((n) => turns.create('same', { n })));
   assert.deepEqual(endings(settled), ['ok', 'refused', 'refused']);
 });
 
-test('1,200 writes and reads of one turn, more than the client keeps ready, are all answered', async (t) => {
+test('1,200 writes and reads in one turn are split into batches and all succeed', async (t) => {
   const { turns, calls } = await bed(t);
   const ids = Array.from({ length: 1_200 }, (_, index) => `document-${index}`);
   await Promise.all(ids.map((id) => turns.create(id, { id })));
@@ -97,7 +97,7 @@ test('1,200 writes and reads of one turn, more than the client keeps ready, are 
   assert.deepEqual(calls(), { BatchGetDocuments: 12 });
 });
 
-test('a shared request that fails leaves the outcome of each claim unknown, and its lost reply is found', async (t) => {
+test('a failed batch fails each claim with STORE_UNAVAILABLE, and a retry adopts the stored claim', async (t) => {
   const { firestore, plan } = await bed(t);
   const store = firestoreClaims(firestore);
   const asked = Array.from({ length: 5 }, () => request());

@@ -16,7 +16,7 @@ import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 
 type Server = Readonly<{ address: string; close(): Promise<void> }>;
 
-// The client looks for Google's metadata server even when it talks to an emulator, and warns that there is none.
+// Without this, the client probes for Google's metadata server and logs a warning, even with an emulator.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 const COLLECTION = 'test-claims';
@@ -28,7 +28,7 @@ const connect = (server: Server): Firestore => {
   return new Firestore({ projectId: 'demo-project', host, port: Number(port), ssl: false });
 };
 
-/** Counts what goes out: every write of the client is a `commit`, every get a `batchGetDocuments`. */
+/** Counts the client's requests. Every write is a `commit`, and every get is a `batchGetDocuments`. */
 function countRequests(firestore: Firestore): { commits: number; gets: number } {
   const counts = { commits: 0, gets: 0 };
   type Send = (method: string, ...rest: unknown[]) => unknown;
@@ -55,11 +55,11 @@ function suite(name: string, start: () => Promise<Server>): void {
       await firestore.terminate();
       await server.close();
     };
-    // A call is waited for: on a busy machine an answer is late although the store is there.
+    // Uses a long call timeout, because a busy machine can delay a healthy store's response.
     const store = firestoreClaims(firestore, { collection: COLLECTION, callTimeout: '60s' });
     return { server, firestore, store, close };
   };
-  /** A claimed record as this version writes it, with changes. */
+  /** Returns a claimed record in the current format, with `changes` applied. */
   const record = (changes: DocumentData = {}): DocumentData => ({
     v: 1,
     state: 'claimed',
@@ -107,7 +107,7 @@ function suite(name: string, start: () => Promise<Server>): void {
     const stored = async (key: string): Promise<DocumentData> =>
       (await firestore.collection(COLLECTION).doc(key).get()).data() ?? {};
 
-    test('a fresh message costs two writes and no read, a duplicate a failed create and one read', async () => {
+    test('a new message costs two writes, and a duplicate costs a failed create and one read', async () => {
       const own = connect(server);
       const counts = countRequests(own);
       const clock = systemClock();
@@ -123,7 +123,7 @@ function suite(name: string, start: () => Promise<Server>): void {
       }
     });
 
-    test('B34, O5: expiresAt is a timestamp a day beyond the retention; the times are the server’s', async () => {
+    test('B34, O5: a claim stores server timestamps and expires one day after its retention', async () => {
       const asked = request({ retentionMs: 8 * DAY_MS });
       const { held, fencingToken } = await claimed(store, asked);
       const { updateTime } = await firestore.collection(COLLECTION).doc(asked.key).get();
@@ -139,7 +139,7 @@ function suite(name: string, start: () => Promise<Server>): void {
       assert.ok(done['doneAt'] instanceof Timestamp && done['expiresAt'] instanceof Timestamp);
     });
 
-    test('B34: a record past its retention that is still there is overwritten whole', async () => {
+    test('B34: a new claim replaces a record that is past its retention but not yet deleted', async () => {
       const asked = request();
       const old = record({ state: 'done', doneAt: Timestamp.fromMillis(Date.now() - 120_000), extra: 1 });
       await firestore.collection(COLLECTION).doc(asked.key).set(old);
@@ -166,10 +166,10 @@ function suite(name: string, start: () => Promise<Server>): void {
       });
     }
 
-    test('B53: 300 duplicates of a completed message at once are 300 acks and no run', async () => {
+    test('B53: 300 concurrent duplicates of a completed message are acked without running the handler', async () => {
       const clock = systemClock();
       let runs = 0;
-      // The official emulator needs longer than the usual bound for so many at once.
+      // The official emulator needs longer than the default timeout for this many concurrent requests.
       const patient = firestoreClaims(firestore, { collection: COLLECTION, callTimeout: '30s' });
       const deliver = compose(async () => {
         runs += 1;
@@ -184,7 +184,7 @@ function suite(name: string, start: () => Promise<Server>): void {
       assert.equal(runs, 1);
     });
 
-    test('B47: sixteen parallel deliveries of one message are one run', async () => {
+    test('B47: sixteen parallel deliveries of one message run the handler once', async () => {
       const clock = systemClock();
       let runs = 0;
       const deliver = compose(async () => {
@@ -204,18 +204,20 @@ suite('the local stack’s Firestore', () => startFirestore({ clock: systemClock
 
 const official = process.env['TEST_FIRESTORE_EMULATOR_HOST'];
 if (official === undefined) {
-  test('claims in another Firestore', { skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set' }, () => {});
+  test('claims in an external Firestore emulator', {
+    skip: 'TEST_FIRESTORE_EMULATOR_HOST is not set',
+  }, () => {});
 } else {
   suite(`Firestore at ${official}`, async () => ({ address: official, close: async () => {} }));
 }
 
-test('a Firestore that is down is unavailable within the bound, and the late claim is its owner’s', async () => {
+test('a claim times out while Firestore is down, and its owner can claim the key after recovery', async () => {
   const port = await freePort();
   const firestore = connect({ address: `127.0.0.1:${port}`, close: async () => {} });
   const asked = request();
   const { claim } = firestoreClaims(firestore, { callTimeout: '300ms' });
   assert.ok((await turnsDuring(() => assert.rejects(claim(asked), unavailable))) < 3_000);
-  // The client goes on trying by itself, so its request arrives when the server is back.
+  // The client keeps retrying by itself, so its request arrives when the server starts.
   const server = await startFirestore({ port, clock: systemClock() });
   const store = firestoreClaims(firestore, { callTimeout: '10s' });
   assert.equal((await claimed(store, asked)).held.request.owner, asked.owner);
@@ -224,7 +226,7 @@ test('a Firestore that is down is unavailable within the bound, and the late cla
   await server.close();
 });
 
-test('B12: codes 5, 6, 9 and 10 are looked into; every other error leaves the outcome unknown', () => {
+test('B12: isWriteRefused is true only for the gRPC codes 5, 6, 9 and 10', () => {
   const withCode = (code: unknown): Error => Object.assign(new Error('text does not matter'), { code });
   for (const code of [5, 6, 9, 10]) assert.equal(isWriteRefused(withCode(code)), true, `code ${code}`);
   for (const code of [1, 2, 3, 4, 7, 8, 12, 13, 14, 16, '6', undefined])

@@ -1,6 +1,4 @@
-/**
- * For the tests of this folder: documents that fail on request the way a network does.
- */
+/** Test helpers for this folder, including a claim document store with injectable network faults. */
 import type { Clock } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import { type NetworkFault, send } from '#shared/testing/engine/faults.ts';
@@ -9,7 +7,9 @@ import type { ClaimDocuments } from '#shared/dedup/document-claims.ts';
 type Method = 'create' | 'read' | 'update' | 'remove';
 export type Call = Readonly<{ method: Method; detail: string; key: string; number: number }>;
 
-/** `plan` is asked before each call; `calls` lists them as `create claim`, `update done`, `read`, … */
+/**
+ * `plan` chooses the fault for each call. `calls` lists the calls as `create claim`, `update done`, `read` and so on.
+ */
 export function faultyDocuments(
   inner: ClaimDocuments,
   clock: Clock,
@@ -36,7 +36,7 @@ export function faultyDocuments(
   };
 }
 
-/** A promise and how to settle it. */
+/** Returns a promise and a function that resolves it. */
 export function gate(): Readonly<{ opened: Promise<void>; open(): void }> {
   let open = (): void => {};
   const opened = new Promise<void>((resolve) => {

@@ -1,7 +1,7 @@
 /**
- * Plays one schedule against the inbox, on virtual time, and says what went wrong: three processes over one store, whose
- * requests are lost, delayed or repeated, and which are paused, or die at any await. Deliveries come back until they are
- * acked. After a while nothing fails any more, and then everything must come to an end.
+ * Runs one schedule against the inbox in virtual time and returns the violations. Three processes share one store.
+ * Their requests can be lost, delayed or repeated, and they can be paused or killed at any await. Messages are
+ * redelivered until they are acked. The faults stop after a while, and all work must then finish.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { PermanentError, storeUnavailable } from '#shared/core/errors.ts';
@@ -23,7 +23,7 @@ import { faultyDocuments } from './fixture.ts';
 import { deathSites, type Site, startInboxProcess } from './inbox-process.ts';
 import type { InboxSchedule } from './inbox-schedule.ts';
 
-/** Breaks the inbox on purpose, to see that the property notices. */
+/** Breaks the inbox on purpose, to check that the property test detects it. */
 export type Mutation = (documents: InboxDocuments<MemoryTransaction>) => InboxDocuments<MemoryTransaction>;
 
 type Run = InboxSchedule['runs'][number];
@@ -55,7 +55,7 @@ export async function playInbox(
     ...faultyDocuments(memory, clock, fault),
   };
 
-  /** Which runs' messages have left, by key. */
+  /** For each key, the runs whose messages were published. */
   const left = new Map<string, Set<string>>();
   const publisher: Publisher = {
     async publish({ data, attributes }) {
@@ -68,7 +68,7 @@ export async function playInbox(
   };
 
   let started = 0;
-  /** Committed runs of a key: each leaves a record of its own, written blindly. */
+  /** Returns the committed runs of a key. Each run writes its own record without reading it first. */
   const committed = (key: string): string[] =>
     Array.from({ length: started }, (_, index) => String(index + 1)).filter((run) =>
       memory.peek(`${key}/${run}`),
@@ -152,7 +152,7 @@ export async function playInbox(
   return broken;
 }
 
-/** A transaction's client does not send a commit twice: the caller gets an unknown outcome. */
+/** Removes repeats from a fault. A client never sends a commit twice, so the caller gets an unknown outcome instead. */
 function unrepeated(fault: NetworkFault | undefined): NetworkFault | undefined {
   if (fault?.kind === 'repeated') return { kind: 'reply lost' };
   return fault?.kind === 'late copy' ? { kind: 'delayed', byMs: fault.byMs } : fault;

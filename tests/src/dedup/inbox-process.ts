@@ -1,6 +1,4 @@
-/**
- * A process of the inbox's simulation: its store, its publisher, its handler and the row of its transaction are requests.
- */
+/** A simulated inbox process. It can die at each call to its store, publisher, handler or transaction. */
 import type { Clock } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import type { Publisher } from '#shared/publish/publisher.ts';
@@ -12,7 +10,7 @@ import { type Named, placesOf } from '../engine/places.ts';
 import { type Process, startProcess } from '#shared/testing/engine/process.ts';
 import { through } from '#shared/fixtures/through.ts';
 
-/** What the inbox's documents are asked for. */
+/** The names of the requests to the inbox's document store. */
 export const INBOX_REQUESTS = [
   'create',
   'read',
@@ -31,7 +29,7 @@ const REQUESTS = [...INBOX_REQUESTS, 'handler', 'publish'] as const;
 type Request = (typeof REQUESTS)[number];
 export type Site = Named<Request>;
 
-/** Every await of the inbox waits for one of these. */
+/** The points at which a process can die. Every await in the inbox waits for one of these requests. */
 export const deathSites: readonly Site[] = placesOf(REQUESTS);
 
 type InboxProcess = Pick<Process, 'pause'> &
@@ -63,7 +61,7 @@ export function startInboxProcess(
   };
 }
 
-/** The inbox's documents as the process sees them. */
+/** Wraps the inbox's document store so that its calls go through the simulated process. */
 export function inboxDocumentsOf(
   process: Process<(typeof INBOX_REQUESTS)[number]>,
   inner: InboxDocuments<MemoryTransaction>,

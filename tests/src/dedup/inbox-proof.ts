@@ -1,6 +1,4 @@
-/**
- * The property of the inbox over a number of random schedules, in threads.
- */
+/** Checks the inbox's exactly-once property on random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import { playInbox } from './inbox-play.ts';
 import { schedules } from './inbox-schedule.ts';

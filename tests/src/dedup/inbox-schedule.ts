@@ -1,6 +1,4 @@
-/**
- * What may happen to a few messages of an inbox and the processes that work on them: random, and replayable from a seed.
- */
+/** Generates random schedules of messages, faults, pauses and crashes for the inbox. A seed reproduces a schedule. */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
@@ -11,14 +9,14 @@ export type InboxSchedule = Readonly<{
   runs: readonly Readonly<{
     steps: readonly number[];
     ends: 'ack' | 'retry' | 'deadLetter';
-    /** Ignores its signal. */
+    /** Whether the handler ignores its abort signal. */
     isDeaf: boolean;
-    /** Counts in a document that all keys share. */
+    /** Whether the handler increments a counter document that all keys share. */
     reads: boolean;
   }>[];
   faults: readonly (NetworkFault | undefined)[];
   pauses: readonly Readonly<{ at: number; worker: number; milliseconds: number }>[];
-  /** The process that passes the site as the `hit`-th dies there. */
+  /** The process that reaches `site` for the `hit`-th time dies there. */
   deaths: readonly Readonly<{ site: number; hit: number }>[];
 }>;
 
@@ -27,7 +25,7 @@ const fault = drawnFaults(
   [{ kind: 'refused' }, { kind: 'reply lost' }, { kind: 'repeated' }],
   'late copy',
 );
-/** With more of the rare cases. */
+/** Rarely reached crash sites, which get extra weight. */
 const RARE: readonly Site[] = [
   'after take-over',
   'after claim',

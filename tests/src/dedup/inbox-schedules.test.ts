@@ -10,20 +10,23 @@ import { type Mutation, playInbox } from './inbox-play.ts';
 import { proveInbox } from './inbox-proof.ts';
 import { type InboxSchedule, schedules } from './inbox-schedule.ts';
 
-/** `npm run test:deep` takes 3,000, and demands deaths at each await. */
+/** `npm run test:deep` runs 3,000 schedules, and requires a crash at every await. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 /** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
 const seed = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-test('random schedules: every effect exactly once, nothing acked without its commit, no message lost', async (t) => {
+test('the inbox applies each effect exactly once and loses no message in random schedules', async (t) => {
   const { failure, deaths } = await proveInbox({ seed, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = deathSites.map((site) => [site, deaths[site] ?? 0] as const);
   diedEverywhere(t, counts, SCHEDULES >= DEEP);
 });
 
-/** B32, on purpose: the writes and the messages are committed under a record of their own, and the message is done later. */
+/**
+ * Reproduces B32: commits the writes and messages under a separate record, and marks the message as done in a second
+ * commit.
+ */
 const twoCommits: Mutation = (documents) => ({
   ...documents,
   async transact(attempt) {
@@ -43,7 +46,7 @@ const twoCommits: Mutation = (documents) => ({
     if (done.kind === 'refused') throw new TransientError('TRANSACTION_REFUSED', 'another revision');
   },
 });
-/** Commits under whatever revision the claim has by then. */
+/** Removes fencing: commits under the claim's current revision, even if another delivery has taken the claim. */
 const noFence: Mutation = (documents) => ({
   ...documents,
   transact: (attempt) =>
@@ -53,7 +56,7 @@ const noFence: Mutation = (documents) => ({
       return { held: found.kind === 'found' ? { ...held, revision: found.revision } : held, rows };
     }),
 });
-/** A duplicate is acked without a look at what is left of the messages. */
+/** Acks a duplicate without checking for unpublished messages. */
 const noLook: Mutation = (documents) => ({
   ...documents,
   outbox: { ...documents.outbox, first: async () => undefined },

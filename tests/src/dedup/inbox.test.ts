@@ -35,7 +35,7 @@ function world(network?: Network) {
   return { clock, store, start };
 }
 
-/** A network that does something else with the n-th commit. */
+/** Returns a network that applies the n-th fault to the n-th commit. */
 const commits = (...faults: readonly (Network | undefined)[]): Network => {
   let count = 0;
   return (request, send) => {
@@ -46,7 +46,7 @@ const commits = (...faults: readonly (Network | undefined)[]): Network => {
 };
 
 describe('the inbox', () => {
-  test('the handler has transaction, signal and fencing token; the commit is visible afterwards alone', async () => {
+  test("passes a transaction, signal and fencing token, and the handler's writes appear only after commit", async () => {
     const { clock, store, start } = world();
     const { deliver } = start(async (_message, { transaction, signal, fencingToken }) => {
       transaction.set('a', 1);
@@ -60,7 +60,7 @@ describe('the inbox', () => {
     assert.equal(store.peek('a'), 1);
   });
 
-  test('a process that stalls past its lease commits nothing; the process that took over commits once', async () => {
+  test('a process that stalls past its lease commits nothing after another process takes over', async () => {
     const { clock, store, start } = world();
     let first = true;
     const work: InboxHandler<MemoryTransaction> = async (_message, { transaction }) => {
@@ -82,7 +82,7 @@ describe('the inbox', () => {
     assert.deepEqual([store.peek('stalled'), store.peek('second')], [undefined, 10]);
   });
 
-  test('a commit that no server answers is abandoned; when it arrives late it is refused', async () => {
+  test('a commit that times out is abandoned, and is rejected if it arrives later', async () => {
     let arrived: unknown;
     const late: Network = async (_request, send) => {
       await sleep(clock, 20_000);
@@ -106,7 +106,7 @@ describe('the inbox', () => {
     );
   });
 
-  test('a commit whose reply is lost is found by its claim: the delivery is acked and its messages leave', async () => {
+  test('a commit with a lost reply is detected, so the delivery is acked and its messages are published', async () => {
     const lost: Network = async (_request, send) => {
       await send();
       throw storeUnavailable('the reply was lost');
@@ -120,7 +120,7 @@ describe('the inbox', () => {
     assert.equal(runs, 1);
   });
 
-  test('B04: a crash between commit and publish: no handler runs again, the messages leave after the lease', async () => {
+  test('B04: after a crash between commit and publish, a redelivery publishes without running the handler', async () => {
     const { clock, start } = world();
     let runs = 0;
     const handler: InboxHandler<MemoryTransaction> = async () =>
@@ -138,7 +138,7 @@ describe('the inbox', () => {
     assert.equal(publisher.published.length, 1);
   });
 
-  test('a dead letter while the store is down becomes a retry: another delivery may do the work', async () => {
+  test('a dead letter becomes a retry if the store is down and the claim cannot be withdrawn', async () => {
     const clock = virtualClock();
     const store = memoryInbox({ clock });
     const away = { ...store, withdraw: () => Promise.reject(storeUnavailable('down')) };
@@ -147,7 +147,7 @@ describe('the inbox', () => {
     assert.deepEqual([outcome.kind, said(outcome)], ['retry', 'BAD']);
   });
 
-  test('other data under a completed dedupId is a dead letter, or dropped; never a second effect', async () => {
+  test('different data with a completed dedupId is dead-lettered or dropped without running the handler', async () => {
     const { clock, start } = world();
     const first = start(async () => ack());
     await clock.until(first.deliver('0', { dedupId: 'd', text: 'A' }));
@@ -157,7 +157,7 @@ describe('the inbox', () => {
     assert.equal(said(await clock.until(lenient.deliver('2', other))), 'duplicate');
   });
 
-  test('B08: two consumers do not share a message', async () => {
+  test('B08: two consumers deduplicate the same message ID independently', async () => {
     const { clock, store } = world();
     const handle = inbox(store, { clock })(async () => ack());
     for (const consumer of ['bill', 'ship']) {
@@ -165,7 +165,7 @@ describe('the inbox', () => {
     }
   });
 
-  test('messages without a publisher, and one that no row can hold, are refused before the commit', async () => {
+  test('fails before the commit if an outgoing message has no publisher or is too large', async () => {
     const { clock, store, start } = world();
     const sends =
       (letter: OutgoingMessage): InboxHandler<MemoryTransaction> =>
@@ -183,7 +183,7 @@ describe('the inbox', () => {
     );
   });
 
-  test('a return value that is no outcome, and an option that allows a second effect, are refused', async () => {
+  test('rejects a handler result that is not an outcome, and options that allow a second effect', async () => {
     const { clock, store, start } = world();
     const nothing = start((async () => undefined) as unknown as InboxHandler<MemoryTransaction>);
     assert.equal(said(await clock.until(nothing.deliver())), 'NO_OUTCOME');
@@ -195,11 +195,11 @@ describe('the inbox', () => {
   });
 });
 
-describe('a relay’s pass over rows that deliveries left behind', () => {
+describe('a relay sweep of rows that crashed deliveries left unpublished', () => {
   const LEASE_MS = 30_000;
   const { signal } = new AbortController();
 
-  /** Committed by processes that died before they published. */
+  /** Creates rows from processes that committed and then died before publishing. */
   const leftBehind = async (letters: Readonly<Record<string, readonly OutgoingMessage[]>>) => {
     const { clock, store, start } = world();
     for (const [id, messages] of Object.entries(letters)) {
@@ -215,7 +215,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
     return { clock, store, log, relayed };
   };
 
-  test('leaves what is leased, then publishes everything in order and removes it', async () => {
+  test('skips leased rows, and publishes and deletes them in order after the lease expires', async () => {
     const letters = Object.fromEntries(
       Array.from({ length: 7 }, (_, n) => [`m${n}`, [aLetter(`${n}a`), aLetter(`${n}b`), aLetter(`${n}c`)]]),
     );
@@ -238,7 +238,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
   });
 
   for (const pageSize of [1, 2, 100]) {
-    test(`B2: one that cannot be published delays the rest of its own message alone, pages of ${pageSize}`, async () => {
+    test(`B2: an unpublishable row blocks only later rows of the same delivery (page size ${pageSize})`, async () => {
       const bad = { ...aLetter('bad'), topic: 'missing' };
       const { clock, store, log, relayed } = await leftBehind({
         x: [aLetter('x')],
@@ -257,7 +257,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
       const swept = await relay.sweep({ signal });
       assert.deepEqual([swept.done, swept.failed], [2, 1]);
       assert.deepEqual([published.toSorted(), log.events()], [['x', 'y0', 'z'], ['outbox_failed']]);
-      // It is listed, and costs no pass anything until an operator puts it back.
+      // The failed row is listed, and sweeps ignore it until an operator reopens it.
       const { rows } = await relay.listFailures();
       assert.deepEqual(
         rows.map(({ code }) => code),
@@ -272,7 +272,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
     });
   }
 
-  test('lists for an operator only what can never be published, not what a publisher that is down has left', async () => {
+  test('logs a transient publish failure as a warning, without the outbox_failed event', async () => {
     const { clock, log, relayed } = await leftBehind({ x: [aLetter('x')] });
     await clock.advance(LEASE_MS);
     const publish = (): Promise<string> => Promise.reject(new TransientError('PUBLISH_FAILED', 'down'));
@@ -285,7 +285,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
     assert.deepEqual(log.events(), [undefined]);
   });
 
-  test('is bounded: a deadline ends it, and the next pass goes on with what was not tried', async () => {
+  test('stops at its deadline, and the next sweep continues with the rows not yet tried', async () => {
     const letters = Object.fromEntries(Array.from({ length: 24 }, (_, n) => [`m${n}`, [aLetter(`${n}`)]]));
     const { clock, relayed } = await leftBehind(letters);
     await clock.advance(LEASE_MS);
@@ -304,7 +304,7 @@ describe('a relay’s pass over rows that deliveries left behind', () => {
   });
 });
 
-test('a duplicate of ten large messages that are being published costs a few looks without content', async () => {
+test('a duplicate that waits for ten large messages polls a few times without reading their data', async () => {
   const { clock, store, start } = world();
   const large = Array.from({ length: 10 }, (_, n) => ({
     ...aLetter(`${n}`),

@@ -1,6 +1,6 @@
 /**
- * The handler of the model, which checks the promises at each of its steps, and the checks when a message is settled
- * and at the end.
+ * The simulation's invariants. They are checked at each step of the model handler, when a message is settled, and at
+ * the end.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import type { Context, Handler } from '#shared/core/handler.ts';
@@ -12,34 +12,37 @@ import type { Recorded } from './recorded.ts';
 import type { Run } from './schedule.ts';
 
 export type Invariant =
-  /** Acked, or dead-lettered as a conflict, before any run of its key was complete. */
+  /** A message was acked, or dead-lettered as a conflict, before any run of its key completed. */
   | 'acked unworked'
   /**
-   * Two runs of a key hold a live lease: both believe so, or one does while the store has given the claim to another
-   * delivery.
+   * Two runs of one key hold a lease. Either both consider their lease valid, or one does after the store gave the
+   * claim to another delivery.
    */
   | 'two live leases'
-  /** Never acked, or its effect never happened, although nothing failed any more. */
+  /** A message was never acked, or its effect never happened, even after the faults stopped. */
   | 'effect lost'
-  /** A run began although the store had the key as done. */
+  /** A run started although the store had recorded the key as done. */
   | 'run after done'
-  /** A later claim on a key had a token that was not greater. */
+  /** A later claim on a key did not get a higher fencing token. */
   | 'token not greater';
 
 export type Violation = Readonly<{ invariant: Invariant; text: string }>;
 
 export type Watched = Readonly<{
-  /** The handler of a process with this clock of its own. */
+  /** Returns the handler for a process that uses the given clock. */
   handler(own: () => Clock): Handler;
-  /** Called with how each message was settled at last, or that it was not. */
+  /** Receives each message's final outcome, or undefined if the message was never settled. */
   settled(message: Message, outcome: Outcome | undefined): void;
-  /** At the end. */
+  /** Returns all violations. Call it at the end of the simulation. */
   violations(): readonly Violation[];
 }>;
 
 const IDLE: Run = { steps: [], ends: 'ack', isDeaf: false };
 
-/** `names` are the messages' `dedupId`s. While faults are on, a handler ends as its run says; afterwards it acks. */
+/**
+ * `names` are the messages' `dedupId`s. While faults are active, a handler returns its run's planned outcome. After
+ * that, it acks.
+ */
 export function watch(
   clock: Clock,
   store: Recorded,
@@ -50,7 +53,7 @@ export function watch(
   const violations: Violation[] = [];
   const broke = (invariant: Invariant, text: string): void =>
     void violations.push({ invariant, text: `${text}, at ${clock.monotonic()} ms` });
-  /** By `dedupId`: the data of complete runs, the greatest token, the running handler. */
+  /** For each `dedupId`: the data of completed runs, the highest token, and the running handlers. */
   const completed = new Map<string, Set<string>>();
   const tokens = new Map<string, bigint>();
   const running = new Map<string, Set<Context>>();

@@ -11,16 +11,17 @@ import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 import { killWorkers, type KillReport } from './pubsub-workers.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
-// Otherwise the clients look for a machine of Google's to run on, and warn that there is none.
+// Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** A few by default, since each costs the start of a process; `npm run test:kills` takes 50. */
+/** The default is low because each kill starts a new process. `npm run test:kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 
 type Counts = Readonly<{ lost: readonly string[]; effects: number; recoveries: number; repeats: number }>;
 
 /**
- * Compares the lines of each message with the promise: at least one effect, and a second one only where it is allowed.
+ * Checks each message's log lines against the guarantee: at least one effect, and a second effect only if that is
+ * allowed.
  */
 function countOutcomes({ messages, lines, killed }: KillReport): Counts {
   const byText = Map.groupBy(lines, ({ text }) => text);
@@ -36,7 +37,7 @@ function countOutcomes({ messages, lines, killed }: KillReport): Counts {
     const done = runs.filter((run) => did(run, 'effect'));
     if (done.length === 0) lost.push(text);
     effects += done.length;
-    // Killed in its run, and done by another.
+    // Runs that were killed in the handler, so that another process had to recover the message.
     const broken = runs.filter((run) => killed.has(run[0]?.worker ?? '') && run.at(-1)?.what === 'begun');
     if (broken.length > 0) recoveries += 1;
     // An effect may be repeated if its run was killed before it was settled, or had lost its lease by then.
@@ -64,16 +65,16 @@ function check(name: string, report: KillReport, note: (text: string) => void): 
 
 type Started = Readonly<{
   store: WorkerTask['store'];
-  /** Kills the server itself, without a word, and starts it again on its data. */
+  /** Kills the server without warning, and restarts it with its data. */
   killServer?: () => Promise<void>;
   close(): Promise<void>;
 }>;
 
-/** `missing`: what this machine would need. */
+/** `missing` is the reason for skipping the store on this machine. */
 type Store = Readonly<{ name: string; missing?: string; start(): Promise<Started> }>;
 
 const [postgres] = postgresBinaries();
-/** For so long nothing can be claimed. */
+/** The server's downtime, during which nothing can be claimed. */
 const AWAY_MS = 700;
 
 const STORES: readonly Store[] = [
@@ -112,8 +113,8 @@ const STORES: readonly Store[] = [
   },
 ];
 
-// Side by side: most of the time goes by in waiting for ack deadlines and leases.
-describe('processes that are killed', { concurrency: true }, () => {
+// The tests run concurrently, because they mostly wait for ack deadlines and leases.
+describe('deduplication in processes that are killed', { concurrency: true }, () => {
   let compiled = '';
   before(async () => {
     compiled = await mkdtemp(join(tmpdir(), 'kills-compiled-'));

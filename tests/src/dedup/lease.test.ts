@@ -19,7 +19,7 @@ import { memoryClaims, memoryDocuments } from '#shared/dedup/memory.ts';
 
 const LEASE_MS = 30_000;
 
-/** A lease that began at time 0, over a store whose renewals the test answers. */
+/** Starts a lease at time 0, on a store whose renewal responses the test controls. */
 async function lease(renewal?: (inner: ClaimStore) => ClaimStore['renew'], deliveryDeadline = 600_000) {
   const clock = virtualClock();
   const inner = memoryClaims({ clock });
@@ -49,7 +49,7 @@ describe('the heartbeat', () => {
     assert.equal(clock.pending(), 0);
   });
 
-  test('does not go on beyond the end of the delivery, which is no lost lease', async () => {
+  test('stops renewing at the delivery deadline, and aborts with DELIVERY_TIMED_OUT', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease(undefined, 25_000);
     await clock.advance(60_000);
     assert.deepEqual(sentAt, [10_000, 20_000]);
@@ -58,7 +58,7 @@ describe('the heartbeat', () => {
     assert.equal(isLost(), true, 'by now the lease is over too');
   });
 
-  test('a lease is lost at once when the machine was suspended for as long, and no renewal is sent', async () => {
+  test('a lease is lost without a renewal if the machine was suspended until its expiry', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease();
     await clock.advance(12_000);
     clock.suspend(LEASE_MS - 2_001);
@@ -70,7 +70,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('listeners are called with the next heartbeat', async () => {
+  test('after a suspension, abort listeners are called at the next heartbeat', async () => {
     const { clock, signal, stop } = await lease();
     let toldAt: number | undefined;
     signal.addEventListener('abort', () => (toldAt = clock.monotonic()));
@@ -81,7 +81,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('a wall clock that is set back, or forward by less than the lease, loses nothing', async () => {
+  test('keeps the lease if the wall clock jumps back, or forward by less than the lease', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease();
     for (const jumpMs of [-3_600_000, LEASE_MS - 10_001, -1]) {
       clock.suspend(jumpMs);
@@ -92,7 +92,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('has one renewal in flight at a time, and the claim is settled after it', async () => {
+  test('sends one renewal at a time, and stop() waits for a renewal in flight', async () => {
     let inFlight = 0;
     let most = 0;
     const { clock, stop } = await lease((inner) => async (held, nonce) => {
@@ -114,7 +114,7 @@ describe('the heartbeat', () => {
     assert.deepEqual([most, inFlight], [1, 0]);
   });
 
-  test('a renewal that hangs is a lost lease at the end of the last confirmed one', async () => {
+  test('if a renewal hangs, the lease is lost when the last confirmed renewal expires', async () => {
     let renewals = 0;
     const { clock, signal, isLost } = await lease((inner) => (held, nonce) => {
       renewals += 1;
@@ -126,7 +126,7 @@ describe('the heartbeat', () => {
     assert.deepEqual([signal.aborted, isLost(), codeOf(signal.reason)], [true, true, 'LEASE_LOST']);
   });
 
-  test('a renewal of unknown outcome is tried again in a second', async () => {
+  test('retries a renewal with an unknown outcome after one second', async () => {
     let renewals = 0;
     const { clock, sentAt, signal, stop } = await lease((inner) => (held, nonce) => {
       renewals += 1;
@@ -138,14 +138,14 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('a claim that another delivery has taken is lost at once', async () => {
+  test('loses the lease as soon as a renewal finds that another delivery took the claim', async () => {
     const { clock, signal, isLost } = await lease(() => async () => ({ kind: 'lost' }));
     await clock.advance(10_000);
     assert.deepEqual([signal.aborted, isLost()], [true, true]);
     assert.equal(clock.pending(), 0);
   });
 
-  test('the delivery’s own signal ends it with the same reason', async () => {
+  test("stops when the delivery's signal aborts, and passes on its reason", async () => {
     const { clock, sentAt, parent, signal, isLost } = await lease();
     parent.abort(new Error('closing'));
     assert.deepEqual([signal.aborted, signal.reason.message, isLost()], [true, 'closing', false]);
@@ -153,7 +153,7 @@ describe('the heartbeat', () => {
     assert.deepEqual(sentAt, []);
   });
 
-  test('an adopted claim counts from the first attempt of its delivery, not from the poll that found it', async () => {
+  test("an adopted claim's lease starts at the delivery's first attempt, not at the poll that found it", async () => {
     const clock = virtualClock();
     const documents = memoryDocuments({ clock });
     const other = documentClaims(documents, clock, 5_000);
@@ -163,7 +163,7 @@ describe('the heartbeat', () => {
       return retry(new Error('failed'));
     }, [dedup(other, { clock })]);
     const first = failing(message, aContext(clock));
-    // Its first create lands at 4 s, just after the release, and its own poll at 5.75 s finds it.
+    // The second delivery's first create arrives at 4 s, just after the release. Its poll at 5.75 s finds that claim.
     const late: NetworkFault = { kind: 'late copy', byMs: 4_000 };
     const faulty = faultyDocuments(documents, clock, ({ number, detail }) => {
       if (number === 1) return late;
@@ -184,14 +184,14 @@ describe('the heartbeat', () => {
   });
 });
 
-describe('a signal with a deadline', () => {
+describe('deadlineSignal', () => {
   const start = (deadline: number) => {
     const clock = virtualClock();
     const parent = new AbortController();
     return { clock, ...deadlineSignal(clock, parent.signal, deadline, () => new Error('late')) };
   };
 
-  test('tells its listeners by the timer, at the deadline as last moved', async () => {
+  test('calls abort listeners at the deadline that moveTo last set', async () => {
     const { clock, signal, moveTo } = start(1_000);
     let toldAt = 0;
     signal.addEventListener('abort', () => (toldAt = clock.monotonic()));
@@ -207,7 +207,7 @@ describe('a signal with a deadline', () => {
     assert.equal(signal.aborted, true);
   });
 
-  test('is made when it is asked for, and is the one that it would have been', async () => {
+  test('creates its signal and timer lazily, with the correct state and reason', async () => {
     const clock = virtualClock();
     const parent = new AbortController();
     const make = (deadline: number) =>
@@ -226,7 +226,7 @@ describe('a signal with a deadline', () => {
     assert.equal(after.signal.reason.message, 'closing');
   });
 
-  test('is a real AbortSignal for any API that takes one, and compares the clock even after it is closed', async () => {
+  test('is a real AbortSignal, and still checks the deadline after close()', async () => {
     const { clock, signal, close } = start(1_000);
     assert.ok(signal instanceof AbortSignal);
     assert.equal(signal.reason, undefined);

@@ -12,7 +12,7 @@ claimStoreContract('memory', async () => {
   return { store: memoryClaims({ clock }), pass: (ms) => clock.advance(ms), close: async () => {} };
 });
 
-test('one operation of many slow calls is bounded as a whole', async () => {
+test('the timeout applies to a whole claim operation, not to each of its slow calls', async () => {
   const clock = virtualClock();
   const slow = faultyDocuments(memoryDocuments({ clock }), clock, () => ({
     kind: 'none',
@@ -24,7 +24,7 @@ test('one operation of many slow calls is bounded as a whole', async () => {
   assert.equal(clock.monotonic(), 5_000);
 });
 
-test('memory forgets what has expired and keeps what counts', async () => {
+test('the memory store deletes expired records and keeps unexpired records', async () => {
   const clock = virtualClock();
   const documents = memoryDocuments({ clock });
   const store = documentClaims(documents, clock, 5_000);

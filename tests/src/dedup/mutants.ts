@@ -1,5 +1,6 @@
 /**
- * Plausible ways of de-duplicating, each with one rule removed, to test the property. None is for use.
+ * Deliberately broken deduplication implementations, each with one rule removed. They check that the property test
+ * detects bugs.
  */
 import { codeOf } from '#shared/core/errors.ts';
 import { ack, type Outcome } from '#shared/core/outcome.ts';
@@ -45,7 +46,7 @@ const markLast: Dedup =
     return outcome;
   };
 
-/** Every write goes to the record as it is, whosever that is. */
+/** Writes to the current record without checking who owns it. */
 const noOwnerCheck: Dedup = (documents, { clock, guardClock, newId }) => {
   const blind: ClaimDocuments = {
     ...documents,
@@ -61,7 +62,7 @@ const noOwnerCheck: Dedup = (documents, { clock, guardClock, newId }) => {
   return dedup(documentClaims(blind, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 };
 
-/** The renewal is not waited for, and writes its claim without a look at the state. */
+/** Does not wait for the renewal, which rewrites the claim without checking its state. */
 const racingHeartbeat = overStore((store, documents) => ({
   ...store,
   async renew(held, nonce) {
@@ -100,7 +101,7 @@ const ackInProgress: Dedup = (documents, { clock, guardClock, newId }) => {
   };
 };
 
-/** The heartbeat believes that it holds a lease which the store does not have. */
+/** Reports each renewal as successful without sending it to the store. */
 const deafToLoss = overStore((store) => ({
   ...store,
   renew: async (held, nonce) => ({ kind: 'renewed', held, nonce }),

@@ -15,11 +15,11 @@ import { type Call, faultyDocuments, gate } from './fixture.ts';
 import { memoryDocuments } from '#shared/dedup/memory.ts';
 import type { DedupOptions } from '#shared/dedup/settings.ts';
 
-/** Processes over one store, on one time. */
+/** Sets up simulated processes that share one store and one virtual clock. */
 function world() {
   const clock = virtualClock();
   const documents = memoryDocuments({ clock });
-  /** A process with a clock of its own that can be paused, and faults of its own. */
+  /** Starts a process with its own pausable clock and its own faults. */
   const start = (
     handler: Handler,
     options: Partial<DedupOptions> & {
@@ -45,8 +45,8 @@ const done: Handler = async () => ack();
 const codeIn = (outcome: Outcome): string =>
   outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error);
 
-describe('the rules of once', () => {
-  test('O1: a claim that arrives late with other data makes no delivery a conflict', async () => {
+describe('the dedup rules', () => {
+  test('O1: a late claim with different data does not make another delivery a conflict', async () => {
     const { clock, start } = world();
     const first = start(async () => {
       await sleep(clock, 10_000);
@@ -66,7 +66,7 @@ describe('the rules of once', () => {
     assert.equal(again.runs(), 1);
   });
 
-  test('O2: an adopted renewal counts from its own sending, not from that of the one which found it', async () => {
+  test('O2: an adopted renewal extends the lease from when it was sent, not from when it was found', async () => {
     const { clock, start } = world();
     let abortedAt = 0;
     let renewals = 0;
@@ -87,12 +87,12 @@ describe('the rules of once', () => {
       },
     );
     const outcome = await clock.until(deliver(aMessage('1'), aContext(clock)));
-    // Renewal 1 was sent at 10 s; the one that found it at 23 s.
+    // The first renewal was sent at 10 s. The renewal that found it was sent at 23 s.
     assert.equal(abortedAt, 40_000);
     assert.equal(codeIn(outcome), 'LEASE_LOST');
   });
 
-  test('O3: a claim whose answer comes after its lease starts no handler', async () => {
+  test("O3: the handler does not start if the claim's response arrives after the lease expired", async () => {
     const { clock, start } = world();
     const { opened, open } = gate();
     const stalled = start(done, {
@@ -112,7 +112,7 @@ describe('the rules of once', () => {
     const other = start(done);
     assert.deepEqual(await other.deliver(aMessage('1'), aContext(clock)), ack());
     await clock.advance(70_000);
-    // The reply is handled before the timers of the time that has passed.
+    // Delivers the reply before the paused process's overdue timers fire.
     open();
     await clock.advance(0);
     stalled.resume();
@@ -121,7 +121,7 @@ describe('the rules of once', () => {
     assert.deepEqual(await other.deliver(aMessage('1'), aContext(clock)), ack('duplicate'));
   });
 
-  test('an expired claim is left to a delivery with time for the handler, by the first claim and by every poll', async () => {
+  test('a delivery with too little time left for the handler does not take over an expired claim', async () => {
     for (const [leaseLeftMs, deliveryMs] of [
       [0, 4_999],
       [6_000, 9_000],
@@ -142,7 +142,7 @@ describe('the rules of once', () => {
     }
   });
 
-  test('O4: a completion whose reply was lost is found to be one’s own', async () => {
+  test("O4: a completion whose reply was lost is recognised as the delivery's own", async () => {
     const { clock, start } = world();
     const log = memoryLog();
     const { deliver, runs } = start(done, {
@@ -154,7 +154,7 @@ describe('the rules of once', () => {
     assert.equal(runs(), 1);
   });
 
-  test('O6: a completion of unknown outcome is not released, and the message not run again', async () => {
+  test('O6: a completion with an unknown outcome is not released, so the message does not run again', async () => {
     const { clock, start } = world();
     let isDown = false;
     const { deliver, runs, calls } = start(done, {
@@ -171,10 +171,10 @@ describe('the rules of once', () => {
     assert.deepEqual([runs(), other.runs()], [1, 0]);
   });
 
-  test('a handler that finished after its claim was taken acks, and the other’s record stays', async () => {
+  test('a handler that finishes after losing its claim acks and does not overwrite the new claim', async () => {
     const { clock, start } = world();
     const log = memoryLog();
-    // It ignores its signal, and no renewal arrives.
+    // This handler ignores its abort signal, and all of its renewals fail.
     const deaf = start(
       async () => {
         await sleep(clock, 40_000);
@@ -199,7 +199,7 @@ describe('the rules of once', () => {
     assert.equal((await clock.until(second)).kind, 'retry');
   });
 
-  test('a completion is sent when the renewal in flight has been answered, and not beside it', async () => {
+  test('the completion waits for a renewal that is in flight', async () => {
     const { clock, start } = world();
     const slow: NetworkFault = { kind: 'none', beforeMs: 4_000 };
     const { deliver, calls } = start(
@@ -214,7 +214,7 @@ describe('the rules of once', () => {
     assert.deepEqual(calls, ['create claim', 'update renewal', 'update done']);
   });
 
-  test('a claim that is on its way when the wait ends is waited for, and not left behind', async () => {
+  test('a claim request that is in flight when the wait budget ends is still awaited and used', async () => {
     const { clock, start } = world();
     const holder = start(async () => {
       await sleep(clock, 1_000);
@@ -232,7 +232,7 @@ describe('the rules of once', () => {
     assert.equal(clock.monotonic(), 2_750);
   });
 
-  test('O9: the signal compares the clock when the timer has not run yet', async () => {
+  test('O9: signal.aborted is true after the lease expires, even before the timer fires', async () => {
     const { clock, start } = world();
     const { opened, open } = gate();
     const seen: boolean[] = [];
@@ -255,7 +255,7 @@ describe('the rules of once', () => {
   });
 });
 
-describe('reports from the field', () => {
+describe('reported production failures', () => {
   const crashed = async (lease: '30s' | '60s') => {
     const { clock, start } = world();
     const dead = start(() => new Promise(() => {}), { lease, retention: '1d' });
@@ -265,7 +265,7 @@ describe('reports from the field', () => {
     return { clock, start };
   };
 
-  test('B04: after a crash in the handler a redelivery is never acked, and runs once the lease is over', async () => {
+  test('B04: after a crash in the handler, a redelivery is retried until the lease expires and then runs', async () => {
     const { clock, start } = await crashed('30s');
     const next = start(done);
     await clock.advance(1_000);
@@ -276,7 +276,7 @@ describe('reports from the field', () => {
     assert.deepEqual(await next.deliver(aMessage('1'), aContext(clock)), ack());
   });
 
-  test('B04: of two deliveries 5 ms apart one runs, and the other is acked after it', async () => {
+  test('B04: two deliveries 5 ms apart run the handler once, and the second waits for the first', async () => {
     const { clock, start } = world();
     const slow: Handler = async () => {
       await sleep(clock, 1_000);
@@ -291,7 +291,7 @@ describe('reports from the field', () => {
     assert.deepEqual([one.runs(), two.runs()], [1, 0]);
   });
 
-  test('B04: a completion that never arrives costs another run, not the message', async () => {
+  test('B04: a failed completion causes a second run instead of a lost message', async () => {
     const { clock, start } = world();
     const failing = start(done, {
       plan: ({ detail }) => (detail === 'done' ? { kind: 'refused' } : undefined),
@@ -302,13 +302,13 @@ describe('reports from the field', () => {
     assert.deepEqual(await start(done).deliver(aMessage('1'), aContext(clock)), ack());
   });
 
-  test('B05: a crash blocks a key for its lease and not for the retention', async () => {
+  test('B05: a crash blocks a key only for the lease, not for the retention period', async () => {
     const { clock, start } = await crashed('60s');
     await clock.advance(60_500);
     assert.deepEqual(await start(done).deliver(aMessage('1'), aContext(clock)), ack());
   });
 
-  test('B05, B53: a handler slower than its lease keeps it, and a redelivery does not run beside it', async () => {
+  test('B05, B53: a slow handler renews its lease, so a redelivery does not run concurrently', async () => {
     const { clock, start } = world();
     let aborted = false;
     const slow = start(
@@ -330,7 +330,7 @@ describe('reports from the field', () => {
     assert.deepEqual([aborted, next.runs()], [false, 0]);
   });
 
-  test('B08: consumers and sources do not share message IDs, however their names are put together', async () => {
+  test('B08: message IDs never collide across consumers or sources, even if the names contain colons', async () => {
     const { clock, start } = world();
     const { deliver, runs } = start(done);
     const scopes: [string, string, string][] = [
@@ -349,7 +349,7 @@ describe('reports from the field', () => {
     assert.equal(runs(), scopes.length + 1);
   });
 
-  test('B09: message IDs that start again are new under another consumer name', async () => {
+  test('B09: reused message IDs are handled again under a different consumer name', async () => {
     const { clock, start } = world();
     const { deliver, runs } = start(done);
     for (const consumer of ['run-1', 'run-2'])
@@ -357,7 +357,7 @@ describe('reports from the field', () => {
     assert.equal(runs(), 6);
   });
 
-  test('B12: a claim whose reply was lost is one’s own', async () => {
+  test("B12: a claim whose reply was lost is recognised as the delivery's own", async () => {
     const { clock, start } = world();
     const { deliver, runs } = start(done, {
       plan: ({ number }) => (number === 1 ? { kind: 'repeated' } : undefined),
@@ -366,7 +366,7 @@ describe('reports from the field', () => {
     assert.equal(runs(), 1);
   });
 
-  test('B35: a message counts as done for eight days, and a shorter time than a week is warned of', async () => {
+  test('B35: the default retention covers a week, and a 10-minute retention logs a warning', async () => {
     const { clock, start } = world();
     const byDefault = start(done);
     const log = memoryLog();

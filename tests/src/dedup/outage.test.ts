@@ -9,12 +9,12 @@ import { redisClaims } from '#shared/dedup/redis/index.ts';
 import { type LoadResult, loadThroughOutage, type Outage } from './outage.ts';
 import { hasRedisServer, startRedis } from './redis-server.ts';
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Without this, the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Policy = 'retry' | 'process';
 
-/** A real process, which is killed. It saves nothing, so that completed records are lost too. */
+/** Kills a real Redis process. It has no persistence, so completed records are lost too. */
 async function withRedis(run: (outage: Outage) => Promise<void>): Promise<void> {
   const port = await freePort();
   let server = await startRedis(port);
@@ -32,7 +32,7 @@ async function withRedis(run: (outage: Outage) => Promise<void>): Promise<void> 
   }
 }
 
-/** The local stack's server, made unreachable by a fault, and back with all of its data. */
+/** Makes the local stack's Firestore unreachable with a fault. It recovers with all of its data. */
 async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<void> {
   const faults = createFaults();
   const server = await startFirestore({ clock: systemClock(), faults });
@@ -46,7 +46,7 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
       async takeDown() {
         await faults.restart('firestore', { state: 'kept', downMs: DOWN_MS });
         up = pause(DOWN_MS);
-        // On a busy machine the port opens again before the load has ended its outage.
+        // Also fails every call, because on a busy machine the port reopens before the test ends the outage.
         const action = { type: 'fail', code: 'UNAVAILABLE' };
         faults.set({ rules: [{ service: 'firestore', method: '*', action }] });
       },
@@ -58,7 +58,7 @@ async function withFirestore(run: (outage: Outage) => Promise<void>): Promise<vo
   }
 }
 
-/** For so long the port is closed: longer than the outage of the load on a quiet machine. */
+/** How long the port stays closed. On an idle machine, this is longer than the load test's outage. */
 const DOWN_MS = 2_000;
 
 function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void {
@@ -94,10 +94,10 @@ function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void 
   );
 }
 
-// Side by side: most of the time goes by in waiting for servers and leases.
+// The tests run concurrently, because they mostly wait for servers and leases.
 describe('a store that goes down and comes back under load', { concurrency: true }, () => {
   for (const policy of ['retry', 'process'] as const) {
-    test(`Firestore, policy ${policy}`, (t) =>
+    test(`a Firestore outage loses no message with the policy ${policy}`, (t) =>
       withFirestore(async (outage) => {
         const result = await loadThroughOutage(outage, policy);
         t.diagnostic(JSON.stringify({ ...result, again: undefined, andAgain: undefined }));

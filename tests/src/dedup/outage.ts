@@ -1,6 +1,6 @@
 /**
- * Deliveries under load while the store goes down and comes back: each message is delivered, by a few at a time, until
- * it is acked, and once more at the end.
+ * Runs deliveries under load while the store goes down and recovers. A few concurrent workers deliver each message
+ * until it is acked. At the end, every message is delivered again.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { systemClock } from '#shared/core/clock.ts';
@@ -12,41 +12,43 @@ import { dedup } from '#shared/dedup/dedup.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 
 export type Outage = Readonly<{
-  /** Gives up a call soon, so that deliveries go on while the store is down. */
+  /** A store with a short call timeout, so that deliveries continue during the outage. */
   store: ClaimStore;
-  /** The same store, and a call is waited for: on a busy machine an answer is late although the store is there. */
+  /** The same store with a long call timeout, because a busy machine can delay a healthy store's response. */
   patient: ClaimStore;
-  /** Resolves when nothing answers any more. */
+  /** Resolves when the store no longer responds. */
   takeDown(): Promise<void>;
-  /** Resolves when the store answers again. */
+  /** Resolves when the store responds again. */
   bringUp(): Promise<void>;
 }>;
 
 export type LoadResult = Readonly<{
   messages: number;
   acked: number;
-  /** Acked although no run had ended with an ack before. */
+  /** The number of messages acked without a successful handler run. */
   ackedUnworked: number;
-  /** Runs that began while the store was down: with and without the mark of a possible duplicate. */
+  /** The number of runs that started during the outage, with and without `possibleDuplicate`. */
   whileDown: Readonly<{ marked: number; unmarked: number }>;
-  /** Runs with the mark that began before it went down, and claims that the store did not answer in time by then. */
+  /** The number of `possibleDuplicate` runs, and of timed-out claims, before the outage. */
   markedBefore: number;
   unansweredBefore: number;
-  /** Messages acked while it was down. */
+  /** The number of messages acked during the outage. */
   ackedWhileDown: number;
-  /** Answers once everything is acked, to each message delivered again, and then once more. */
+  /**
+   * The results of redelivering every message after all were acked. `andAgain` has the results of a second redelivery.
+   */
   again: readonly string[];
   andAgain: readonly string[];
 }>;
 
 const LEAST = 120;
-/** Acked before the store goes down. */
+/** The number of messages acked before the outage starts. */
 const BEFORE = 40;
 const AT_ONCE = 8;
 const LEASE_MS = 2_000;
 const DOWN_MS = 1_500;
 const TRIES = 600;
-/** Of the event loop. */
+/** The number of event loop turns to wait for pending responses. */
 const TURNS = 20;
 
 export async function loadThroughOutage(
@@ -100,7 +102,7 @@ export async function loadThroughOutage(
   };
 
   const ids: string[] = [];
-  /** Messages keep coming until the store has been down. */
+  /** Creates new messages at least until the outage has ended. */
   const publish = (): string | undefined => {
     if (state === 'after' && ids.length >= LEAST) return undefined;
     ids.push(`message-${ids.length}`);
@@ -113,26 +115,26 @@ export async function loadThroughOutage(
     for (let turn = 0; turn < 2_000 && acked.size < BEFORE; turn += 1) await pause(5);
     state = 'going';
     await takeDown();
-    // What was begun under a claim got before is begun by now, and answers that had arrived are read.
+    // Waits until runs with an earlier claim have started and pending responses have been read.
     await pause(100);
     for (let turn = 0; turn < TURNS; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     state = 'down';
-    // The first ones may all be busy with the completion of what they had.
+    // Adds workers, because the first workers may all be stuck completing their claims.
     const more = Array.from({ length: AT_ONCE }, work);
     await pause(DOWN_MS);
-    // A process that got no processor meanwhile has answered no delivery yet.
+    // Waits for at least one delivery, because a process that got no CPU time may have finished none.
     for (let turn = 0; turn < 2_000 && answeredWhileDown === 0; turn += 1) await pause(5);
     state = 'after';
     await bringUp();
     await Promise.all(more);
   };
-  // The first call of a client makes its connection.
+  // The client's first call opens its connection.
   await deliverOnce('warm-up');
   await Promise.all([interrupt(), ...Array.from({ length: AT_ONCE }, work)]);
 
   const kindOf = async (id: string): Promise<string> => {
     let outcome = await deliverOnce(id);
-    // On a busy machine such a claim may arrive later still.
+    // On a busy machine, a claim sent during the outage may arrive even later.
     for (let attempt = 0; attempt < TRIES && outcome.kind === 'retry'; attempt += 1) {
       await pause(LEASE_MS / 20);
       outcome = await deliverOnce(id);
@@ -145,7 +147,8 @@ export async function loadThroughOutage(
       kinds.push(...(await Promise.all(ids.slice(first, first + AT_ONCE).map(kindOf))));
     return kinds;
   };
-  // A claim that was sent into the outage may have arrived after it; no delivery works on it, and it lapses.
+  // A claim sent during the outage may have arrived after it. No delivery holds that claim, so this waits for it to
+  // expire.
   await pause(LEASE_MS + 200);
   const again = await redeliver();
   return {

@@ -1,6 +1,6 @@
 /**
- * Every await of de-duplication that waits for the store, the clock or the handler, read from the sources. All other
- * awaits wait for one of these.
+ * Scans the deduplication sources for every await of the store, the clock or the handler. All other awaits wait for one
+ * of these calls.
  */
 import { callerIn, matchesIn } from '../engine/places.ts';
 import type { When } from '#shared/testing/engine/process.ts';
@@ -26,7 +26,7 @@ const CALL =
   /\bsleep(?=\(clock)|\bdocuments\.(?:create|read|update|remove)(?=\()|\brows\.(?:take|renew|finish|free)(?=\()|await next(?=\()/g;
 const FUNCTION = /(?:function|const) (\w+) ?(?:<\w+>)?(?:\(|= async)/;
 
-/** `protocol`: the file between de-duplication and what the processes share. */
+/** `protocol` is the source file that connects deduplication to the shared store. */
 export function everyPlace(protocol = 'document-claims.ts'): readonly Place[] {
   const names = new Set<string>();
   return matchesIn(FOLDER, [...FILES, protocol], CALL).flatMap(
@@ -43,9 +43,12 @@ export function everyPlace(protocol = 'document-claims.ts'): readonly Place[] {
 }
 
 const SOURCE = /\/shared\/src\/dedup\/([\w-]+\.ts)$/;
-/** From the port to the line that calls it: to look at more frames costs more. */
+/**
+ * The number of stack frames between the port and its caller. It is kept small because each frame takes time to
+ * capture.
+ */
 const FRAMES: Readonly<Partial<Record<Call, number>>> = { sleep: 8, 'await next': 12 };
 const FRAMES_OF_DOCUMENTS = 6;
 
-/** The line that makes this call now, whatever of other folders was called on the way. */
+/** Returns the line in the dedup folder that is making this call, ignoring stack frames from other folders. */
 export const siteOf = (call: Call): string => callerIn(SOURCE, FRAMES[call] ?? FRAMES_OF_DOCUMENTS) ?? call;

@@ -1,9 +1,9 @@
 /**
- * Plays one schedule against a way of de-duplicating, on virtual time, and says which invariants it broke. What the
- * processes share is of a kind: documents under a precondition, or rows that a statement takes.
+ * Runs one schedule against a deduplication implementation in virtual time, and returns the violated invariants. The
+ * shared store is either documents with preconditions or rows updated by SQL statements.
  *
- * Three processes share one store. Deliveries are repeated, with a backoff, until they are acked. After a
- * while nothing fails any more: by then everything must come to an end.
+ * Three processes share the store. Messages are redelivered with a backoff until they are acked. The faults stop after
+ * a while, and all work must then finish.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { codeOf, storeUnavailable } from '#shared/core/errors.ts';
@@ -27,26 +27,26 @@ import { type Call, type Place, siteOf } from './places.ts';
 import { type Recorded, recorded } from './recorded.ts';
 import type { Schedule } from './schedule.ts';
 
-/** One process's way of de-duplicating over records that may fail. */
+/** Creates one process's deduplication middleware on a store that may fail. */
 export type Way<Records> = (records: Records, parts: Parts) => Middleware;
 export type Dedup = Way<ClaimDocuments>;
 
-/** What the processes share. */
+/** A kind of store that the simulated processes share. */
 export type Kind<Records extends object> = Readonly<{
-  /** Sound, and seen from the store itself. */
+  /** Creates a fault-free store that records its own state for the invariant checks. */
   recorded(clock: Clock): Recorded & Readonly<{ records: Records }>;
   faulty(records: Records, clock: Clock, fault: () => NetworkFault | undefined): Records;
-  /** The records as a process sees them. `site` names a call by where it comes from. */
+  /** Wraps the store so that its calls go through a simulated process. `site` returns a call's source location. */
   through(call: Process['call'], records: Records, site: (call: Call) => string): Records;
 }>;
 
-/** `guardClock` is for bounds on calls to the store. */
+/** `guardClock` is used for the timeouts of store calls. */
 type Parts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string }>;
 
 export const asBuilt: Dedup = (documents, { clock, guardClock, newId }) =>
   dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 
-/** Where a process can be killed; each death is reported as `when site`. */
+/** The places where a process can be killed. Each death is reported as `when site`. */
 export type Deaths = Readonly<{ places: readonly Place[]; died(place: string): void }>;
 
 export const STORE_TIMEOUT_MS = 5_000;
@@ -109,7 +109,7 @@ export async function playOver<Records extends object>(
     return place === undefined ? [] : [{ ...place, place: `${place.when} ${place.site}`, hit }];
   });
   const due = plannedDeaths(planned, died);
-  /** Only where a process may still die: to find out where a call comes from takes time. */
+  /** Looks up the call's source location only if a death is still planned there, because the lookup is slow. */
   const siteIfDue = (call: Call): string => {
     if (!hasFaults()) return call;
     const open = due.open();

@@ -1,5 +1,5 @@
 /**
- * Claims in a real Postgres, for tests: a server, a pool over it or over a pooler in front, and its table.
+ * Test setup for claims in a real Postgres: a pool that connects directly or through a pooler, and the claims table.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type pg from 'pg';
@@ -16,9 +16,9 @@ import { poolOf } from '../jobs/postgres-jobs.ts';
 export type ClaimsDatabase = Readonly<{
   pool: pg.Pool;
   open(options?: PostgresClaimsOptions): PostgresClaims;
-  /** Lets that much time pass for every row. */
+  /** Simulates the passing of time by moving every row's expiry times back. */
   pass(milliseconds: number): Promise<void>;
-  /** Ends the pool, and then what `close` of its making ends. */
+  /** Ends the pool, and then calls the `close` function that was passed to `claimsDatabase`. */
   close(): Promise<void>;
 }>;
 
@@ -51,7 +51,7 @@ export async function claimsDatabase(
   };
 }
 
-/** As the contract suite wants them. */
+/** Returns the claim store in the form that the contract suite expects. */
 export async function claimsUnderTest(
   config: pg.PoolConfig,
   close: () => Promise<void>,
@@ -59,9 +59,9 @@ export async function claimsUnderTest(
   const database = await claimsDatabase(config, close);
   const { pool } = database;
   return {
-    // A busy machine may take its time: this suite is not about that limit.
+    // Uses a long timeout for busy machines, because this suite does not test timeouts.
     store: database.open({ callTimeout: '2m' }),
-    // The suite judges by the time that its calls take, which an older row would add to.
+    // Waits in real time. The suite measures how long its calls take, and aging the rows would distort that.
     pass: (milliseconds) => pause(milliseconds),
     plantUnrecognised: [
       {

@@ -1,6 +1,6 @@
 /**
- * What the inbox in Postgres has beside its contracts: commits of unknown outcome, errors of SQL, transactions that a handler
- * may not end, and what becomes of expired records.
+ * Tests the Postgres inbox beyond its contracts: commits with an unknown outcome, SQL errors, handlers that try to end
+ * the transaction, and the deletion of expired records.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -39,7 +39,7 @@ let made = 0;
 const said = (outcome: Outcome): string => (outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error));
 const letter = { topic: 'out', data: Buffer.from('x'), attributes: {} };
 
-/** Adds ten to an account of its own, in a Postgres that fails as the faults say. */
+/** Sets up a handler that adds ten to a new account, in a Postgres with the given faults. */
 function bank(
   options: Readonly<{
     faults?: PostgresFaults;
@@ -66,7 +66,7 @@ function bank(
   };
 }
 
-test('a commit whose reply is lost is found: acked, its effect happened once, its messages leave', {
+test('a commit whose reply is lost is detected, so its effect and publish happen once', {
   skip,
 }, async () => {
   const publisher = memoryPublisher();
@@ -81,13 +81,13 @@ test('a commit whose reply is lost is found: acked, its effect happened once, it
   assert.deepEqual([await read(), runs(), publisher.published.length], [10, 1, 1]);
 });
 
-test('a commit that never arrives is made again by another run, and counts once', { skip }, async () => {
+test('a lost commit reruns the handler, and the effect happens once', { skip }, async () => {
   const { deliver, read, runs } = bank({ faults: { commit: ['lost'] } });
   assert.equal(said(await deliver()), 'handled');
   assert.deepEqual([await read(), runs()], [10, 2]);
 });
 
-test('a server that takes no commit leaves nothing, and the claim is free for the next delivery', {
+test('if every commit is lost, nothing is written and the next delivery can claim the message', {
   skip,
 }, async () => {
   const faults: PostgresFaults = { commit: ['lost', 'lost'] };
@@ -98,7 +98,7 @@ test('a server that takes no commit leaves nothing, and the claim is free for th
   assert.equal(await read(), 10);
 });
 
-test('a withdrawal waits for a commit that is on its way, and says that it is completed', {
+test("withdraw waits for a commit in flight and then returns 'completed'", {
   skip,
 }, async () => {
   const gate = Promise.withResolvers<void>();
@@ -123,7 +123,7 @@ test('a withdrawal waits for a commit that is on its way, and says that it is co
   assert.equal(await own.read(account), 10);
 });
 
-test('renewals go on beside handlers that have all the connections of the pool but one', {
+test("a lease can be renewed while handlers use all but one of the pool's connections", {
   skip,
 }, async (t) => {
   const pool = poolOf({ ...server.config, max: 2 });
@@ -140,7 +140,7 @@ test('renewals go on beside handlers that have all the connections of the pool b
   assert.equal(await store.withdraw(held), 'completed');
 });
 
-test('a handler that takes too long is cut off in the middle of a statement, and nothing of it is committed', {
+test('attemptTimeout interrupts a slow statement, and the handler commits nothing', {
   skip,
 }, async () => {
   let isSlow = true;
@@ -171,7 +171,7 @@ for (const [what, write] of [
     async (tx: PostgresTransaction) => void (await tx.query('insert into public.late values (1)')),
   ],
 ] as const) {
-  test(`an error of a statement ${what} is a retry that frees the claim`, { skip }, async () => {
+  test(`a SQL error ${what} causes a retry and releases the claim`, { skip }, async () => {
     await own.pool.query(`create table if not exists public.late (n integer,
       constraint one unique (n) deferrable initially deferred)`);
     await own.pool.query('delete from public.late');
@@ -200,7 +200,7 @@ for (const text of [
   "prepare transaction 'x'",
   'begin read only',
 ]) {
-  test(`a handler cannot end its transaction by ${JSON.stringify(text)}`, { skip }, async () => {
+  test(`a handler cannot end its transaction with ${JSON.stringify(text)}`, { skip }, async () => {
     const { deliver, read } = bank({
       handler: async (_message, { transaction }) => {
         await transaction.query(text);
@@ -212,7 +212,7 @@ for (const text of [
   });
 }
 
-test('a transaction that is ended behind the back of its inbox has no record and no messages', {
+test('a COMMIT inside a multi-statement query fails the delivery and publishes nothing', {
   skip,
 }, async () => {
   const publisher = memoryPublisher();
@@ -227,7 +227,7 @@ test('a transaction that is ended behind the back of its inbox has no record and
   assert.equal(publisher.published.length, 0);
 });
 
-test('a transaction of a library inside it is a savepoint', { skip }, async () => {
+test('BEGIN, COMMIT and ROLLBACK inside the handler act on a savepoint', { skip }, async () => {
   const { deliver, read, account } = bank({
     handler: async (_message, { transaction }) => {
       const set = async (value: number) => {
@@ -269,7 +269,7 @@ for (const [what, code, statements] of SWALLOWED) {
   });
 }
 
-test('a message whose transaction deadlocks is run again, also where a library wraps the error', {
+test('a deadlocked transaction is retried, even if a library wraps the error', {
   skip,
 }, async () => {
   const [one, other] = [bank(), bank()];
@@ -300,7 +300,7 @@ test('a message whose transaction deadlocks is run again, also where a library w
   );
 });
 
-test('what counts no more is deleted, and nothing else', { skip }, async () => {
+test('deleteExpired deletes only records whose retention or lease has ended', { skip }, async () => {
   const { store } = bank();
   const due = 'update inbox.inbox_message set expires_ms = 0 where key = $1';
   const keys: string[] = [];
@@ -316,7 +316,7 @@ test('what counts no more is deleted, and nothing else', { skip }, async () => {
     await own.pool.query(due, [held.request.key]);
   }
   await own.pass(5);
-  // Claims may have deleted some of it by then.
+  // The claim calls may already have deleted some of the expired records.
   assert.ok((await store.deleteExpired()) <= 2);
   assert.equal(await store.tidy(), 0);
   const { rows } = await own.pool.query<{ key: string }>(
@@ -326,7 +326,7 @@ test('what counts no more is deleted, and nothing else', { skip }, async () => {
   assert.deepEqual(new Set(rows.map(({ key }) => key)), new Set([keys[1], keys[3]]));
 });
 
-test('a record of a later version is not deleted, whatever its times say', { skip }, async () => {
+test('tidy does not delete a record of a later version, even if it has expired', { skip }, async () => {
   const { store } = bank();
   const { held } = await claimed(store, request());
   const { key } = held.request;
@@ -337,7 +337,7 @@ test('a record of a later version is not deleted, whatever its times say', { ski
   assert.equal((await store.claim(request({ key }))).kind, 'unrecognised');
 });
 
-test('a record takes its place among the expired with its claim, and no renewal or completion moves it', {
+test('expires_ms is set by the claim and is not changed by a renewal or completion', {
   skip,
 }, async () => {
   const { store } = bank();
@@ -354,7 +354,9 @@ test('a record takes its place among the expired with its claim, and no renewal 
   assert.equal(await look(), placed);
 });
 
-test('a store whose table is not there, or of another version, touches nothing', { skip }, async () => {
+test('the inbox fails with STORE_NOT_MIGRATED if its table is missing or has another version', {
+  skip,
+}, async () => {
   await own.pool.query('create schema elsewhere');
   const elsewhere = own.storeWith({ schema: 'elsewhere' });
   await assert.rejects(elsewhere.claim(request()), { code: 'STORE_NOT_MIGRATED' });
@@ -369,7 +371,7 @@ test('a store whose table is not there, or of another version, touches nothing',
 for (const level of ['repeatable read', 'serializable']) {
   const options = `-c default_transaction_isolation=${level.replace(' ', '\\ ')}`;
 
-  test(`several processes migrate at once where the default is ${level}`, { skip }, async (t) => {
+  test(`concurrent migrations succeed if the default isolation level is ${level}`, { skip }, async (t) => {
     const pool = poolOf({ ...server.config, options });
     t.after(() => pool.end());
     const schema = level.replace(' ', '_');
@@ -380,11 +382,13 @@ for (const level of ['repeatable read', 'serializable']) {
     );
   });
 
-  test(`a claim that loses a race is in progress where the default is ${level}`, { skip }, async (t) => {
+  test(`a claim that loses a race returns inProgress if the default isolation level is ${level}`, {
+    skip,
+  }, async (t) => {
     const pool = poolOf({ ...server.config, options });
     const winner = await own.pool.connect();
     t.after(() => winner.release(true));
-    // The store keeps a connection until its clock has moved on.
+    // The store holds a connection until its clock advances.
     const clock = virtualClock();
     t.after(() => Promise.all([clock.advance(2_000), pool.end()]));
     const first = request();

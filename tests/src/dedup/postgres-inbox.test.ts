@@ -1,4 +1,4 @@
-/** The inbox in each real Postgres that the machine has, directly and through PgBouncer: the contracts of its ports. */
+/** Runs the claim store and inbox contracts on each installed Postgres version, directly and through PgBouncer. */
 import { test } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { inboxContract } from '#shared/contracts/dedup/inbox.ts';
@@ -9,7 +9,7 @@ import { type OpenInbox, openInbox } from './postgres-inbox.ts';
 const binaries = postgresBinaries();
 if (binaries.length === 0) test('the inbox in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
-/** Two suites of one server. */
+/** Runs both contract suites on one shared server. */
 function suite(name: string, open: () => Promise<OpenInbox>): void {
   let left = 2;
   let opened: Promise<OpenInbox> | undefined;

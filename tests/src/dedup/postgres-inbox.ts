@@ -1,6 +1,6 @@
 /**
- * An inbox in a real Postgres, with accounts beside it that handlers change: what the contract suites and the tests of the
- * inbox start from.
+ * Setup for the contract suites and inbox tests: an inbox in a real Postgres, and an account table that handlers
+ * update.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type pg from 'pg';
@@ -17,7 +17,7 @@ import { silent } from '#shared/core/log.ts';
 import { migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
 import { poolOf } from '../jobs/postgres-jobs.ts';
 
-/** A call is waited for: on a busy machine an answer is late although the server is there. */
+/** A long call timeout, because a busy machine can delay a healthy server's response. */
 const PATIENT = { callTimeout: '60s', log: silent } as const;
 
 export type OpenInbox = InboxUnderTest<PostgresTransaction> &
@@ -27,7 +27,7 @@ export type OpenInbox = InboxUnderTest<PostgresTransaction> &
     storeWith(options: Partial<PostgresInboxOptions>, pool?: pg.Pool): PostgresInbox;
   }>;
 
-/** `close` ends the server. Another pool than one of `config`, where that is what a test is about. */
+/** `close` stops the server. To test a different pool than the one for `config`, pass it to `storeWith`. */
 export async function openInbox(config: pg.PoolConfig, close: () => Promise<void>): Promise<OpenInbox> {
   const pool = poolOf(config);
   const end = async (): Promise<void> => {
@@ -51,7 +51,7 @@ export async function openInbox(config: pg.PoolConfig, close: () => Promise<void
     store: storeWith({}),
     clock: systemClock(),
     async get(transaction, id) {
-      // A row that is not there cannot be locked.
+      // Inserts the row first, because a missing row cannot be locked.
       await transaction.query('insert into public.account values ($1, 0) on conflict do nothing', [id]);
       const text = 'select balance::text as balance from public.account where id = $1 for update';
       return Number((await transaction.query(text, [id])).rows[0]?.['balance']);
@@ -59,7 +59,7 @@ export async function openInbox(config: pg.PoolConfig, close: () => Promise<void
     set(transaction, id, value) {
       const text = `insert into public.account values ($1, $2)
         on conflict (id) do update set balance = excluded.balance`;
-      // What it fails of, the next statement of the transaction fails of too.
+      // Ignores the error, because the transaction's next statement will fail too.
       transaction.query(text, [id, value]).catch(() => {});
     },
     async read(id) {

@@ -1,4 +1,7 @@
-/** The statements of Postgres and their model answer the same, and a rule that is left out shows. */
+/**
+ * Checks that the Postgres statements and their in-memory model return the same results, and that removing any rule
+ * from the model changes them.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -24,7 +27,7 @@ async function ofModel(without?: Rule): Promise<readonly string[][]> {
 }
 
 for (const binaries of postgresBinaries()) {
-  test(`${LISTS.length} random lists of statements are answered by Postgres ${binaries.name} as by the model, rule by rule`, async (t) => {
+  test(`${LISTS.length} random statement lists give the same results in Postgres ${binaries.name} and in the model`, async (t) => {
     const server = await startPostgres(binaries);
     const { pool, pass, close } = await claimsDatabase(server.config, () => server.close());
     t.after(close);
@@ -42,4 +45,6 @@ for (const binaries of postgresBinaries()) {
   });
 }
 if (postgresBinaries().length === 0)
-  test('statements of claims beside their model', { skip: 'no postgres on this machine' }, () => {});
+  test('the claim statements give the same results in Postgres and in the model', {
+    skip: 'no postgres on this machine',
+  }, () => {});

@@ -1,4 +1,4 @@
-/** What a table of claims in a real Postgres promises beyond the contract: tokens, writes, deletions, accounts, failures. */
+/** Tests the Postgres claim store beyond its contract: tokens, writes, deletions, database roles and failures. */
 import assert from 'node:assert/strict';
 import { after, before, describe, mock, test } from 'node:test';
 import { Pool } from 'pg';
@@ -14,10 +14,13 @@ import { type ClaimsDatabase, claimsDatabase } from './postgres-claims.ts';
 
 const [binaries] = postgresBinaries();
 const DAY_MS = 86_400_000;
-/** Far from what a busy machine takes. */
+/** A timeout that even a busy machine does not reach. */
 const PATIENT = { callTimeout: '2m' } as const;
 
-/** A store that deletes with its 500th claim first, and not with a random one, whose deletion would meet the test's calls. */
+/**
+ * Creates a store whose first cleanup runs on its 500th claim. A cleanup on a random claim could interfere with the
+ * test.
+ */
 function tidyingLate<Store>(make: () => Store): Store {
   const random = mock.method(Math, 'random', () => 1);
   const store = make();
@@ -42,7 +45,7 @@ if (binaries === undefined) {
       const text = `select count(*) from claims.claim where ${where}`;
       return Number((await database.pool.query<{ count: string }>(text, values)).rows[0]?.count);
     };
-    /** On one connection, in a transaction that is rolled back. */
+    /** Runs `work` on one connection, in a transaction that is rolled back. */
     const during = async <Value>(
       work: (
         query: (text: string, values?: unknown[]) => Promise<readonly Record<string, unknown>[]>,
@@ -58,7 +61,7 @@ if (binaries === undefined) {
       }
     };
 
-    test('a token is greater than the one before on a server whose clock is an hour behind, whatever ended the claim', async () => {
+    test("fencing tokens increase even if the server's clock is an hour behind", async () => {
       const store = open();
       const behind = (key: string) =>
         database.pool.query('update claims.claim set token = token + 3600000000 where key = $1', [key]);
@@ -74,7 +77,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('a duplicate, and a message in progress, are one statement that writes nothing', async () => {
+    test('claiming a completed or in-progress key takes one statement and writes nothing', async () => {
       const store = open();
       const done = request();
       await store.complete((await claimed(store, done)).held);
@@ -100,7 +103,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('a renewal, a completion and a release leave all indexes as they are', async () => {
+    test('renewals, completions and releases are HOT updates that change no index', async () => {
       await during(async (query) => {
         const rows = postgresRows('claims', (_what, text, values = []) => query(text, [...values]));
         const updates = async (): Promise<readonly number[]> => {
@@ -110,7 +113,7 @@ if (binaries === undefined) {
           );
           return [Number(counts?.['all']), Number(counts?.['hot'])];
         };
-        // Of this connection, also from before this transaction.
+        // The counts also include this connection's earlier transactions.
         const [all = 0, hot = 0] = await updates();
         for (const last of ['finish', 'free'] as const) {
           const asked = request();
@@ -123,7 +126,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('a row is deleted a day after it has ceased to count, and no sooner; the rest is found by its index', async () => {
+    test('tidy deletes a row one day after it expires, and finds expired rows by index', async () => {
       const store = open();
       const asked = request({ leaseMs: 1_000, retentionMs: DAY_MS });
       await store.complete((await claimed(store, asked)).held);
@@ -165,7 +168,7 @@ if (binaries === undefined) {
       await database.pool.query(`delete from claims.claim where key like 'many %'`);
     });
 
-    test('claims delete what has expired by themselves, a batch with each 500th', async () => {
+    test('every 500th claim deletes a batch of expired rows', async () => {
       await database.pool.query(
         `insert into claims.claim (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
           select 'old ' || n, 'o', 'f', 'm', 2, 1, now(), now() - interval '1 minute' from generate_series(1, 900) n`,
@@ -177,7 +180,7 @@ if (binaries === undefined) {
       await until(async () => (await count(`key like 'old %'`)) === 0, 'the rows are gone');
     });
 
-    test('a claim that meets an uncommitted one waits for it, and is in progress when it commits', async () => {
+    test('a claim waits for an uncommitted claim of the same key, and then returns inProgress', async () => {
       const { key } = request();
       const other = await database.pool.connect();
       await other.query('begin');
@@ -196,7 +199,7 @@ if (binaries === undefined) {
       assert.equal((await waiting).kind, 'inProgress');
     });
 
-    test('at every isolation level exactly one of sixteen owners gets the key, and a duplicate is one', async () => {
+    test('exactly one of sixteen concurrent owners gets the claim at every isolation level', async () => {
       for (const level of ['read committed', 'repeatable read', 'serializable']) {
         const pool = new Pool({
           ...server.config,
@@ -222,7 +225,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('answers that do not come are of unknown outcome, and their owner finds its claim on another connection', async () => {
+    test('a claim without a response times out, and its owner adopts it on another connection', async () => {
       const proxy = await startHangingProxy(server.config.port);
       const pool = new Pool({ ...server.config, port: proxy.port, max: 1 });
       pool.on('error', () => {});
@@ -244,7 +247,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('a database without the table is refused by name, and so is one of a later version', async () => {
+    test('claim fails with STORE_NOT_MIGRATED if the table is missing or two versions ahead', async () => {
       const nowhere = postgresClaims(database.pool, { ...PATIENT, schema: 'nowhere', log: silent });
       await assert.rejects(nowhere.claim(request()), { code: 'STORE_NOT_MIGRATED' });
       await migrateClaims(database.pool, { schema: 'later' });
@@ -256,7 +259,7 @@ if (binaries === undefined) {
       await assert.rejects(oldest.claim(request()), { code: 'STORE_NOT_MIGRATED' });
     });
 
-    test('an account that owns nothing claims where it was granted that, whatever its name, and nowhere else', async () => {
+    test('a database role can use the claims table only after migrateClaims grants it access', async () => {
       const account = 'worker@shop.iam';
       await database.pool.query(`create role "${account}" login`);
       const pool = new Pool({ ...server.config, user: account });
@@ -274,13 +277,13 @@ if (binaries === undefined) {
       }
     });
 
-    test('processes that migrate at once all succeed', async () => {
+    test('concurrent migrations all succeed', async () => {
       await Promise.all([1, 2, 3].map(() => migrateClaims(database.pool, { schema: 'together' })));
       const store = database.open({ ...PATIENT, schema: 'together' });
       assert.equal((await store.claim(request())).kind, 'claimed');
     });
 
-    test('claims outlive a server that is killed, and their key is in progress after it', async () => {
+    test('claims and completions survive a server crash', async () => {
       const store = open();
       const kept = request();
       await claimed(store, kept);

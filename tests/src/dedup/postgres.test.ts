@@ -1,4 +1,4 @@
-/** Claims in real Postgres servers, and behind a pooler: the contract of all stores. */
+/** Runs the claim store contract on real Postgres servers, directly and through a pooler. */
 import { test } from 'node:test';
 import { claimStoreContract } from '#shared/contracts/dedup/store.ts';
 import { rowClaims } from '#shared/dedup/row-claims.ts';
@@ -27,7 +27,7 @@ for (const binary of binaries) {
 const [first] = binaries;
 const program = pgbouncerProgram();
 if (first === undefined || program === undefined) {
-  test('the contract of claims holds through PgBouncer', {
+  test('the claim store contract holds through PgBouncer', {
     skip: 'no postgres or no pgbouncer on this machine',
   }, () => {});
 } else {

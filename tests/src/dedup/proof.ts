@@ -1,6 +1,4 @@
-/**
- * The property over a number of random schedules, in threads.
- */
+/** Checks the deduplication invariants on random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import { everyPlace } from './places.ts';
 import { asBuilt, play } from './play.ts';

@@ -1,6 +1,6 @@
 /**
- * A process that pulls, de-duplicates and writes its effects to a file, line by line, so that what it did is known when
- * it is killed. Started by pubsub-workers.ts; it ends with its parent, and drains on SIGTERM.
+ * A worker process that pulls and deduplicates messages. It appends each effect to a file, so that its work is known
+ * after it is killed. pubsub-workers.ts starts it. It exits with its parent and drains on SIGTERM.
  */
 import { appendFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -28,8 +28,11 @@ export type WorkerTask = Readonly<{
 }>;
 
 /**
- * `effect`: the work was done; `settled`: the delivery was acked after a run; `lost`: the run ended without an ack since
- * its lease was lost; `stolen`: it ended after another had taken the claim.
+ * One line of the worker's log. The values of `what` include:
+ * - `effect`: the work was done.
+ * - `settled`: the delivery was acked after a run.
+ * - `lost`: the run ended without an ack because its lease was lost.
+ * - `stolen`: the run ended after another delivery had taken the claim.
  */
 export type WorkerLine = Readonly<{
   worker: string;
@@ -46,7 +49,7 @@ function work(task: WorkerTask, store: ClaimStore): void {
     const line: WorkerLine = { worker: task.name, run, text, what };
     appendFileSync(task.file, `${JSON.stringify(line)}\n`);
   };
-  /** By message ID: the run that dedup, around it, has begun. */
+  /** The number of the current handler run for each message ID. */
   const current = new Map<string, number>();
   const noted: Middleware = (next) => async (message, context) => {
     const text = message.data.toString();
@@ -74,7 +77,7 @@ function work(task: WorkerTask, store: ClaimStore): void {
     await pause(50 + Math.random() * 250);
     signal.throwIfAborted();
     note(run, text, 'effect');
-    // A moment in which the effect may be written and its completion not.
+    // Widens the window in which the effect is written but the completion is not.
     await pause(Math.random() * 20);
     return ack();
   };
@@ -89,7 +92,7 @@ function work(task: WorkerTask, store: ClaimStore): void {
   });
 }
 
-/** Loads the client that is wanted and not the other: a process is started for every kill. */
+/** Loads only the client that the task needs, because every kill starts a new process. */
 async function storeOf({ store }: WorkerTask): Promise<ClaimStore> {
   if (store.kind === 'redis') {
     const [{ Redis }, { redisClaims }] = await Promise.all([

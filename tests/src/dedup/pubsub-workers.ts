@@ -1,5 +1,5 @@
 /**
- * Two worker processes on one subscription, killed again and again while messages come in, and the report afterwards.
+ * Runs two worker processes on one subscription, kills them repeatedly while messages arrive, and reports their work.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { end, heard } from '../servers/child-processes.ts';
 import { fastClock } from '../servers/fast-clock.ts';
 import type { WorkerLine, WorkerTask } from './pubsub-worker.ts';
 
-/** `begun`: its first run. */
+/** `begun` resolves when the worker starts its first run. */
 type Worker = Readonly<{ child: ChildProcess; name: string; begun: Promise<unknown> }>;
 
 export type KillReport = Readonly<{
@@ -21,32 +21,32 @@ export type KillReport = Readonly<{
   messages: number;
   lines: readonly WorkerLine[];
   killed: ReadonlySet<string>;
-  /** Nothing was left in the subscription. */
+  /** Whether the subscription was empty at the end. */
   isDrained: boolean;
 }>;
 
 /**
- * Ack deadlines pass this much faster, so that what a killed process had comes back soon: the client asks for 10 s at first,
- * which are 2.5 s here, a little more than the lease.
+ * Speeds up ack deadlines, so that a killed process's messages are redelivered soon. The client's initial 10 s deadline
+ * becomes 2.5 s, slightly more than the lease.
  */
 const SPEED = 4;
 const WORKERS = 2;
-/** Started in advance: a process takes a second to load its clients. */
+/** The number of processes started in advance, because a process takes a second to load its clients. */
 const SPARES = 2;
 const BACKLOG = 16;
 const DRAIN_MS = 120_000;
-/** A process that has received nothing by then is killed anyway. */
+/** A process that has received no message within this time is killed anyway. */
 const BEGIN_MS = 60_000;
 
 export type KillPlan = Readonly<{
   kills: number;
-  /** Where processes keep what they compiled. */
+  /** The directory of the processes' compile cache. */
   compiled: string;
-  /** Done once, when half of the kills are: something else that fails while they work. */
+  /** Called once after half of the kills, to inject another failure while the workers run. */
   halfway?: (() => Promise<void>) | undefined;
 }>;
 
-/** Loopback alone; every process that was started is ended. */
+/** Uses only the loopback interface, and stops every process that it started. */
 export async function killWorkers(
   store: WorkerTask['store'],
   { kills, compiled, halfway }: KillPlan,
@@ -90,12 +90,11 @@ export async function killWorkers(
     let messages = 0;
     const publish = async (): Promise<void> => {
       while (!stop.signal.aborted) {
-        // Publishes no faster than the workers work, however slow the machine is: a backlog would only lengthen the
-        // test.
+        // Publishes no faster than the workers consume, because a backlog would only lengthen the test.
         if (server.stats().backlog < BACKLOG) {
           const text = `message ${(messages += 1)}`;
           const message = { data: Buffer.from(text), attributes: { dedupId: text } };
-          // Every third is published twice.
+          // Every third message is published twice.
           const copies = messages % 3 === 0 ? [message, message] : [message];
           await Promise.all(copies.map((copy) => topic.publishMessage(copy)));
         }
@@ -108,7 +107,7 @@ export async function killWorkers(
         const index = Math.floor(Math.random() * WORKERS);
         const { child, name, begun } = workers[index] ?? (await employ());
         await Promise.race([begun, pause(BEGIN_MS)]);
-        // The first one at once, so that at least one kill interrupts a run.
+        // The first kill is immediate, so that at least one kill interrupts a run.
         if (count > 0) await pause(Math.random() * 400);
         child.kill('SIGKILL');
         await once(child, 'exit');

@@ -7,7 +7,9 @@ import { EMULATOR, entryPoints, LIBRARY, packageFolder } from './checkout.ts';
 
 const RELATIVE_IMPORT = /(from |import\(|import )(['"])(\.[^'"]*)\.[jt]s\2/g;
 
-/** An entry point becomes the module `RELEASE:SPECIFIER`, and a file behind it `RELEASE/PACKAGE/PATH`. */
+/**
+ * An entry point becomes the module `RELEASE:SPECIFIER`, and each file that it imports becomes `RELEASE/PACKAGE/PATH`.
+ */
 export function rollUpDeclarations(root: string, release: string): string {
   const output = mkdtempSync(join(tmpdir(), 'declarations-'));
   try {

@@ -1,6 +1,6 @@
 /**
- * The parts of a released API that are not restored. Each break is named as api.test.ts reports it. docs/upgrades.md
- * tells users what to change.
+ * The accepted breaking changes to released APIs. Each break is named as api.test.ts reports it. docs/upgrades.md tells
+ * users what to change.
  */
 
 type Exception = Readonly<{ release: string; reason: string; breaks: readonly string[] }>;

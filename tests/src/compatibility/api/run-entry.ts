@@ -54,7 +54,10 @@ process.stderr.write = (text) => {
   return true;
 };
 
-/** Notes each variable that the product reads by name. Copies of the environment and dependencies do not count. */
+/**
+ * Records each environment variable that the product reads by name. Ignores reads by dependencies and by code that
+ * copies the environment.
+ */
 function watched(env: Run['env'], variables: Set<string>): NodeJS.ProcessEnv {
   let copied: string | symbol | undefined;
   return new Proxy<NodeJS.ProcessEnv>(env, {

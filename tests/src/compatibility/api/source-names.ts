@@ -1,6 +1,6 @@
 /**
- * Finds metrics, log events and variables in the shipped packages, whatever file they are in. No short run reaches all
- * of them. Metric names are read from the loaded modules, and the rest from the source text.
+ * Finds the metrics, log events and environment variables in all files of the shipped packages, because no short run
+ * would use them all. Metric names are read from the loaded modules, and the rest from the source text.
  */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

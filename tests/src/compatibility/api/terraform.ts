@@ -59,10 +59,12 @@ export async function probeTerraform(root: string): Promise<string[]> {
   return entries;
 }
 
-/** A requirement is the one kind of entry that may go away and must not be added. */
+/** Unlike other entries, an "is required" entry is safe to remove and is a breaking change to add. */
 export const isRequirement = (entry: string): boolean => entry.endsWith(REQUIRED);
 
-/** Returns the requirements that a release did not have, in modules and objects that it did have. */
+/**
+ * Returns the attributes that became required since the release, in modules and objects that the release already had.
+ */
 export function newRequirements(released: readonly string[], current: readonly string[]): string[] {
   return current.filter(isRequirement).filter((entry) => {
     const parent = entry.slice(0, entry.lastIndexOf('.'));

@@ -1,4 +1,7 @@
-/** The config files of each release are still valid and mean the same. Additions to their meaning pass. */
+/**
+ * Checks that each release's config files are still valid and produce the same settings and resources. Additional
+ * settings are allowed.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Finds which config files a checkout accepts, and what they mean to it. */
+/** Checks whether a checkout accepts a config file, and which settings and resources it derives from the file. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -37,7 +37,9 @@ export function schemaErrors(root: string, file: string): unknown[] {
   return new Validator(readSchema(schemaFile(root)), '7').validate(readYaml(file)).errors;
 }
 
-/** Returns the settings with their defaults, and the resources and variables that follow. Rejects as `dev` does. */
+/**
+ * Returns the settings with their defaults, and the derived resources and variables. Rejects the same files as `dev`.
+ */
 export async function meaningOf(root: string, file: string): Promise<unknown> {
   const source = join(packageFolder(root, EMULATOR), 'src');
   // The folder is named `config` in the checkout of cd87276a.

@@ -47,7 +47,7 @@ test('format 1 claims in Redis drop duplicates, and a crashed claim is taken ove
   for (const [key, { base64, ttlMs }] of records)
     await redis.set(key, Buffer.from(base64, 'base64'), 'PX', ttlMs);
   const store = redisClaims(redis);
-  // Redis has no movable clock. The lease is part of the key's time to live.
+  // Redis's clock cannot be advanced. The lease is part of the key's time to live, so shortening that ends the lease.
   const endLease = () => Promise.all(records.map(([key, { ttlMs }]) => redis.pexpire(key, ttlMs - MINUTE)));
   await checkClaims(await upgradedState(t), store, endLease);
 

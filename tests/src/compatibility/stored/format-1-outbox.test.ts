@@ -55,7 +55,7 @@ test('the relay publishes each pending format 1 row once, in the order of its st
   assert.deepEqual(await sweep(), []);
 });
 
-test('a new row follows the format 1 rows of its key', async (t) => {
+test('a new row is published after the format 1 rows with the same key', async (t) => {
   const { add, publisher } = await open(t);
   await add({ sequenceKey: 'sent' }, 'sent 3');
   await add({ sequenceKey: 'pending' }, 'pending 4');

@@ -1,4 +1,7 @@
-/** The whole upgrade: the saved local stack of release 65754f7, the `upgrade` command, and today's functions. */
+/**
+ * Tests a complete upgrade: loads the saved local stack of release 65754f7, runs the `upgrade` command, and starts the
+ * current functions.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -44,7 +47,7 @@ test('after a kill and an upgrade, no message is lost, early or out of order', a
     stack,
     upTo(steps).map((n) => trafficAfter(n, steps)),
   );
-  // The clock stands still while `advance` waits for a push, so a push must not be waiting for a lease to expire.
+  // The clock is paused while `advance` waits for a push, so no push may still be waiting for a lease to expire.
   await until(() => hasDrainedInputs(stack.save()), 'the functions acknowledge every message', 200);
   for (const minutes of [2, 12]) await stack.clock.advance(minutes * MINUTE);
 
@@ -56,7 +59,7 @@ test('after a kill and an upgrade, no message is lost, early or out of order', a
   );
   assert.deepEqual(early, []);
 
-  // A function killed between a publish and its record publishes again, with the same dedupId.
+  // A function that is killed after a publish but before recording it publishes again, with the same dedupId.
   const copies = Map.groupBy(received, ({ attributes }) => attributes['dedupId']);
   const distinct = [...copies.values()].map(([first]) => first?.data ?? '');
   const numbersOf = (kind: string): number[] =>

@@ -55,7 +55,7 @@ test('the sweep skips a format 1 gap after its timeout and not before', async (t
   assert.deepEqual(handledOf('gap'), ['gap 3']);
 });
 
-test('a number that a format 1 stream skipped is a late arrival', async (t) => {
+test('a number that a format 1 stream skipped is dead-lettered as LATE_ARRIVAL', async (t) => {
   const { deliver, handled } = await open(t);
   assert.equal(await deliver('skipped', 2), 'deadLetter LATE_ARRIVAL');
   assert.equal(await deliver('skipped', 3), 'stale');
@@ -95,7 +95,7 @@ test('the sweep finishes the held messages of a crashed format 1 process', async
   assert.deepEqual(handled, ['crashed-drain 2', 'crashed-drain 3', 'crashed-drain 4']);
 });
 
-test('redeliveries finish the runs of a crashed format 1 process, with the same contents only', async (t) => {
+test('a redelivery completes a crashed format 1 run only if its data is unchanged', async (t) => {
   const { clock, deliver, sweepAfter, handledOf } = await open(t);
   clock.set(clock.now() + 2 * MINUTE);
   assert.equal(await deliver('crashed-direct', 2, 'other'), 'deadLetter SEQUENCE_CONFLICT');

@@ -93,7 +93,7 @@ test('a format 1 schedule can be cancelled or replaced', async (t) => {
     (await firestore.runTransaction((transaction) => program.cancel(transaction, key))).answer;
   assert.equal(await cancel('scheduled-large'), 'cancelled');
   assert.equal(await cancel('firing'), 'tooLate');
-  // The schedule that this one replaced may still be publishing.
+  // Cancelling is too late, because the previous schedule for this key may still be publishing.
   assert.equal(await cancel('replaced'), 'tooLate');
   const newer = message('newer', { scheduleKey: 'scheduled', delay: '7200' });
   await stage({ ...newer, publishTime: new Date(clock.now()) }, context());

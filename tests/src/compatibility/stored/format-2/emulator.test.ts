@@ -12,7 +12,7 @@ import { type Release, RELEASES, readRecording } from './recordings.ts';
 import { PROJECT, SOURCE } from './scenario.ts';
 
 for (const release of RELEASES) {
-  test(`the local stack continues a state that release ${release.commit} saved`, (t) =>
+  test(`the local stack resumes from a state that release ${release.commit} saved`, (t) =>
     continueState(t, release));
 }
 
@@ -27,7 +27,7 @@ async function continueState(t: TestContext, release: Release): Promise<void> {
   await once(target.listen(0, '127.0.0.1'), 'listening');
   t.after(() => target.close());
   const state = JSON.parse(readRecording(release, 'emulator/stack.json'));
-  // A stack never goes back in time, so the machine's date must be that of the recording.
+  // A stack's clock never moves backward, so `Date.now` is shifted to the time of the recording.
   const realNow = Date.now;
   const ageMs = realNow() - state.now;
   Date.now = () => realNow() - ageMs;

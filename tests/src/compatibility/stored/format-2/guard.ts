@@ -45,7 +45,7 @@ export async function guardRecordings<Stores>(
     );
 
     if (hasMigration) {
-      await t.test(`${name}: the same holds after a migration`, () =>
+      await t.test(`${name}: the recorded work also resumes after a migration`, () =>
         withDatabase(recorded, async (database, run) => {
           await database.migrate?.();
           await scenario.resume(database.stores, run, recorded);

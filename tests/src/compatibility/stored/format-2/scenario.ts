@@ -47,7 +47,7 @@ export type Run = Readonly<{
 
 export type Scenario<Stores> = Readonly<{
   name: string;
-  /** Completes the test's title. */
+  /** The expected result, which is used in the test's title. */
   outcome: string;
   /**
    * The first format that has these records (default 2). Load an entry point that earlier releases lack with

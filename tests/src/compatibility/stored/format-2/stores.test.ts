@@ -1,4 +1,4 @@
-/** The current code continues the work that each release left in each store, without any command. */
+/** Checks that the current code resumes the work that each release left in each store, without an upgrade command. */
 import { test } from 'node:test';
 import { hasRedisServer } from '../../../dedup/redis-server.ts';
 import { hasMongod, NO_MONGOD } from '../../../servers/mongodb-server.ts';
@@ -15,21 +15,24 @@ const installed = postgresBinaries();
 for (const release of RELEASES) {
   const format = `format ${release.format}`;
 
-  test(`${format} in Firestore`, (t) => guardRecordings(t, release, firestoreBackend()));
+  test(`resumes work stored as ${format} in Firestore`, (t) =>
+    guardRecordings(t, release, firestoreBackend()));
 
-  test(`${format} in Redis`, { skip: !hasRedisServer() && 'no redis-server on the PATH' }, (t) =>
-    guardRecordings(t, release, redisBackend()),
+  test(
+    `resumes work stored as ${format} in Redis`,
+    { skip: !hasRedisServer() && 'no redis-server on the PATH' },
+    (t) => guardRecordings(t, release, redisBackend()),
   );
 
-  test(`${format} in MongoDB`, { skip: !hasMongod() && NO_MONGOD }, (t) =>
+  test(`resumes work stored as ${format} in MongoDB`, { skip: !hasMongod() && NO_MONGOD }, (t) =>
     withMongodb((client) => guardRecordings(t, release, mongodbBackend(release, client))),
   );
 
   if (installed.length === 0)
-    test(`${format} in Postgres`, { skip: 'no postgres on this machine' }, () => {});
+    test(`resumes work stored as ${format} in Postgres`, { skip: 'no postgres on this machine' }, () => {});
 
   for (const binaries of installed) {
-    test(`${format} in Postgres ${binaries.name}`, async (t) => {
+    test(`resumes work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
       const server = await startPostgres(binaries);
       t.after(() => server.close());
       await guardRecordings(t, release, await postgresBackend(release, binaries, server));

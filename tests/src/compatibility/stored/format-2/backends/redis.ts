@@ -19,7 +19,10 @@ async function readEntries(redis: Redis): Promise<Entry[]> {
   return entries;
 }
 
-/** The fencing token differs between runs. It is the second word of a text record, or bytes 1 and 2 of a packed one. */
+/**
+ * Removes the fencing token, which differs between runs. It is the second word of a text record, or bytes 1 and 2 of a
+ * packed record.
+ */
 function omitToken(value: string): string {
   return value.startsWith('2') ? value.replace(/ \d+/, '') : value.slice(0, 1) + value.slice(3);
 }

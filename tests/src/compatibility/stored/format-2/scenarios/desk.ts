@@ -86,7 +86,7 @@ export const deskScenario: Scenario<Stores> = {
         stopped.resolve();
         return new Promise(() => {});
       };
-      // The stopped clock keeps the first rounds from ending early on a slow machine.
+      // A frozen monotonic clock prevents the plan's first rounds from ending early on a slow machine.
       const clock = { ...desk.clock, monotonic: () => 0 };
       const dying = { ...desk, clock, records: { ...desk.records, commit } };
       await Promise.race([stopped.promise, act(dying, 'plans apply', { id, reason: 'Spam' })]);

@@ -43,7 +43,7 @@ export function jobsScenario<Tx>(): Scenario<Readonly<{ jobs: JobStore<Tx> }>> {
         const { ready, waiting, dead, running } = await queue.look('mail');
         return ready === 0 && waiting === 1 && dead === 1 && running === 1;
       });
-      // The worker stores this position too, but at a time that the scenario cannot observe.
+      // Stores the recurrence's position explicitly. The worker stores it too, but the scenario cannot observe when.
       await stores.jobs.recurrences([{ role: 'cron', name: 'tick', cron: `${RECURRENCE.cron} UTC` }]);
       await queue.submit([
         job('print', 'normal'),

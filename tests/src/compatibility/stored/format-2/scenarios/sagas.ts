@@ -110,7 +110,7 @@ export function sagasScenario<Tx>(): Scenario<TransactionalStores<Tx>> {
           if (sent !== undefined && !isTimer(sent)) await deliver(sent);
         }
       }
-      // Pub/Sub redelivers all messages but those of one saga, which only the sweep can find.
+      // Pub/Sub redelivers the messages of every saga except `reply-lost`, which only the sweep can recover.
       for (const sent of messages) {
         if (!isTimer(sent) && sent.attributes['sagaId'] !== 'reply-lost') await deliver(sent);
       }

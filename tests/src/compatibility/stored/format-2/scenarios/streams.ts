@@ -93,7 +93,7 @@ export const fastHoldScenario: Scenario<Stores> = {
   outcome: 'an unchecked message runs in its turn, and a leftover does not run again',
   sinceFormat: 3,
 
-  // A fast hold needs contention between processes, so the scenario repeats one through the store's port.
+  // A fast hold only happens under contention between processes, so the scenario calls the store's `hold` directly.
   async write({ firestore }, run) {
     const { clock } = run;
     const store = firestoreStreams(firestore, { clock });
@@ -103,7 +103,7 @@ export const fastHoldScenario: Scenario<Stores> = {
     for (const number of [2, 4]) await deliver(streams, run, succeed, 'fast', number);
     const [second] = await store.held(refOf('fast'), 2, 1);
     await deliver(streams, run, succeed, 'fast', 1);
-    // Another stream provides number 5 in the stored encoding.
+    // Holds number 5 in another stream, to get that message in its stored encoding.
     await deliver(streams, run, succeed, 'other', 5);
     const [fifth] = await store.held(refOf('other'), 5, 1);
     assert(second && fifth);
