@@ -1,6 +1,6 @@
 /** The local stack's clock and the buttons that move it, shown above every page. */
 import { html } from 'hono/html';
-import type { Html } from './page.ts';
+import type { Html } from './html.ts';
 import { lengthOf, utc } from './show.ts';
 
 export type StackTime = Readonly<{ nowMs: number; isFrozen: boolean }>;

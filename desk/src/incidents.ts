@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { html, raw } from 'hono/html';
 import type { RendererObject } from 'marked';
-import type { Html } from './page.ts';
+import type { Html } from './html.ts';
 
 /** The root folder of the deployment package, then of the repository. */
 const ROOTS = ['..', '../..'];

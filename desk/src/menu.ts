@@ -2,7 +2,7 @@
 import { html } from 'hono/html';
 import { ACTIONS } from 'pubsub-guarantees/desk';
 import type { Attention } from 'pubsub-guarantees/internal/attention';
-import type { Html } from './page.ts';
+import type { Html } from './html.ts';
 
 /** Returns the path of an action's page or, with another `base`, of its API route. */
 export const pathOf = (name: string, base = '/desk'): string => `${base}/${name.replaceAll(' ', '/')}`;

@@ -5,12 +5,11 @@
 import { html } from 'hono/html';
 import type { Attention } from 'pubsub-guarantees/internal/attention';
 import { clockBar, type StackTime } from './clock-bar.ts';
+import type { Html } from './html.ts';
 import { drawMenu } from './menu.ts';
 import { utc, visible } from './show.ts';
 
 export { pathOf } from './menu.ts';
-
-export type Html = ReturnType<typeof html>;
 
 export type Notice = Readonly<{ kind: 'done' | 'failed'; text: string }>;
 

@@ -1,7 +1,8 @@
 /** The Firestore collections, and one collection's documents, a page at a time. */
 import { html } from 'hono/html';
 import type { DeskPorts, DocumentLook } from 'pubsub-guarantees-emulator';
-import { type Html, liveSection, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { liveSection, table } from '../page.ts';
 import { idOf, utc, valueText } from '../show.ts';
 
 const PAGE_SIZE = 50;

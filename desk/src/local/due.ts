@@ -3,7 +3,8 @@ import { html } from 'hono/html';
 import { decodeDelayed, type Delayed } from 'pubsub-guarantees/tasks';
 import type { DeskPorts, DocumentLook, Looks, TaskLook } from 'pubsub-guarantees-emulator';
 import { addressOf } from '../operator/forms.ts';
-import { type Html, liveSection, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { liveSection, table } from '../page.ts';
 import { idOf, preview, relative, utc } from '../show.ts';
 import { brief } from './message-view.ts';
 

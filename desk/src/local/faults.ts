@@ -1,7 +1,8 @@
 /** The fault plan, the faults that it injected, and the form that resets the stack. */
 import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
-import { type Html, live, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { live, table } from '../page.ts';
 import { idOf, utc } from '../show.ts';
 
 const MAX_FAULTS = 50;

@@ -1,7 +1,8 @@
 /** The stack's log, newest line first. */
 import { html } from 'hono/html';
 import type { DeskPorts, LoggedLine } from 'pubsub-guarantees-emulator';
-import { type Html, live, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { live, table } from '../page.ts';
 import { utc } from '../show.ts';
 
 const MAX_LINES = 200;

@@ -1,6 +1,6 @@
 /** Draws a message as a line in a table, or as a card that opens. */
 import { html } from 'hono/html';
-import type { Html } from '../page.ts';
+import type { Html } from '../html.ts';
 import { preview, size } from '../show.ts';
 
 export type Shown = Readonly<{

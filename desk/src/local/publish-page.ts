@@ -1,7 +1,8 @@
 /** The publish form, followed by the places where a published message shows up. */
 import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
-import { type Html, liveSection, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { liveSection, table } from '../page.ts';
 import { idOf, relative } from '../show.ts';
 import { dueTable } from './due.ts';
 import type { Example } from './examples.ts';

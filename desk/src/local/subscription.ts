@@ -1,7 +1,8 @@
 /** Subscription links and delivery tables that several pages share. */
 import { html } from 'hono/html';
 import type { Ended, SubscriptionLook } from 'pubsub-guarantees-emulator';
-import { type Html, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { table } from '../page.ts';
 import { idOf, relative } from '../show.ts';
 import { brief } from './message-view.ts';
 

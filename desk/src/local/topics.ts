@@ -1,7 +1,8 @@
 /** The list of topics, and one subscription's backlog and recent deliveries. */
 import { html } from 'hono/html';
 import type { DeskPorts, SubscriptionLook, Waiting } from 'pubsub-guarantees-emulator';
-import { type Html, liveSection, table } from '../page.ts';
+import type { Html } from '../html.ts';
+import { liveSection, table } from '../page.ts';
 import { idOf, relative, utc } from '../show.ts';
 import { messageCard } from './message-view.ts';
 import { deliveries, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';

@@ -1,7 +1,8 @@
 /** Draws the view of an action as HTML. The templates escape every value. */
 import { html } from 'hono/html';
 import type { Block, Cell, Link, Table } from 'pubsub-guarantees/desk';
-import { type Html, pathOf, table, timeHtml } from '../page.ts';
+import type { Html } from '../html.ts';
+import { pathOf, table, timeHtml } from '../page.ts';
 import { chartHtml } from './chart.ts';
 import { addressOf, fieldText, formOf, hiddenFields, type Reader } from './forms.ts';
 import { timelineHtml } from './timeline.ts';

@@ -1,7 +1,7 @@
 /** Draws a time series as an SVG on the server. It needs no script, and its caption summarizes the values. */
 import { html } from 'hono/html';
 import type { Block } from 'pubsub-guarantees/desk';
-import type { Html } from '../page.ts';
+import type { Html } from '../html.ts';
 import { lengthOf } from '../show.ts';
 
 type Charts = Extract<Block, { kind: 'charts' }>;

@@ -9,7 +9,8 @@ import {
   type Values,
 } from 'pubsub-guarantees/desk';
 import { labelOf } from 'pubsub-guarantees/internal/labels';
-import { type Html, pathOf } from '../page.ts';
+import type { Html } from '../html.ts';
+import { pathOf } from '../page.ts';
 import { visible } from '../show.ts';
 
 /** The current user. A page offers only the actions that this user may perform. */

@@ -1,7 +1,8 @@
 /** The form of Look up: one search box, with the action's other parameters folded below it. */
 import { html } from 'hono/html';
 import type { Action, Values } from 'pubsub-guarantees/desk';
-import { type Html, pathOf } from '../page.ts';
+import type { Html } from '../html.ts';
+import { pathOf } from '../page.ts';
 import { formOf, type Reader } from './forms.ts';
 
 export function searchForm({ name, parameters }: Action, typed: Values, reader: Reader): Html {

@@ -1,7 +1,7 @@
 /** Draws a table with `layout: 'timeline'` as an ordered list. Each row is a time, a title and any number of details. */
 import { html } from 'hono/html';
 import type { Cell, Table } from 'pubsub-guarantees/desk';
-import type { Html } from '../page.ts';
+import type { Html } from '../html.ts';
 
 const isPresent = (cell: Cell): boolean => cell !== undefined && cell !== '';
 

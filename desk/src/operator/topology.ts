@@ -4,7 +4,7 @@
  */
 import { html } from 'hono/html';
 import type { Cell, Table } from 'pubsub-guarantees/desk';
-import type { Html } from '../page.ts';
+import type { Html } from '../html.ts';
 
 type Row = Table['rows'][number];
 type DrawCell = (cell: Cell) => Html | string;

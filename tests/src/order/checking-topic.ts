@@ -13,7 +13,7 @@ import { publishing } from '#shared/publish/publishing.ts';
 import type { Process } from '#shared/testing/engine/process.ts';
 import type { Request } from './faulty-store.ts';
 import { refOf } from './schedule.ts';
-import type { World } from './simulated-process.ts';
+import type { World } from './world.ts';
 
 export type PublishBatch = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;
 

@@ -10,8 +10,10 @@ import { ack, type Outcome, retry } from '#shared/core/outcome.ts';
 import type { StreamOptions } from '#shared/order/options.ts';
 import type { StreamState } from '#shared/order/stream-state.ts';
 import type { HeldMessage, StreamChange, StreamDocument } from '#shared/order/stream-store.ts';
-import type { PublishBatch } from './checking-topic.ts';
+import type { Publisher } from '#shared/publish/publisher.ts';
 import type { Store } from './faulty-store.ts';
+
+type PublishBatch = NonNullable<Publisher['publishBatch']>;
 
 export type Mutation = Readonly<{
   store?(store: Store): Store;

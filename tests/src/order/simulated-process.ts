@@ -2,25 +2,20 @@
  * One consumer process of a simulation: the stage, its sweep, its wake-ups and its operator, over requests that go wrong.
  * Once it has died nothing that it waits for is ever answered.
  */
-import type { VirtualClock } from '#shared/testing/virtual-clock.ts';
 import { compose } from '#shared/core/compose.ts';
 import type { Context } from '#shared/core/handler.ts';
 import type { Outcome } from '#shared/core/outcome.ts';
-import type { PayloadStore } from '#shared/payload/payload-store.ts';
 import { type OrderedDelivery, orderedDelivery } from '#shared/order/in-order.ts';
-import type { MemoryStreams } from '#shared/order/memory.ts';
 import type { StreamOptions } from '#shared/order/options.ts';
 import type { VisitContext } from '#shared/order/mailbox.ts';
-import type { Behaviour, Recording } from './checking-handler.ts';
+import type { Behaviour } from './checking-handler.ts';
 import { forwardingHandler } from './checking-topic.ts';
-import type { Faults } from './drawn-faults.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { faultyStore, lost, type Request } from './faulty-store.ts';
-import type { Mutation } from './mutation.ts';
 import { deadLetterPublisher, outbox, payloadStore } from './neighbours.ts';
-import { MAX_ATTEMPTS, type Schedule, SOURCE } from './schedule.ts';
-import type { Random } from '#shared/testing/engine/random.ts';
-import { messageOf, type Sent, type Traffic } from './traffic.ts';
+import { MAX_ATTEMPTS, SOURCE } from './schedule.ts';
+import { messageOf, type Sent } from './traffic.ts';
+import type { World } from './world.ts';
 
 type Consumer = Readonly<{
   alive(): boolean;
@@ -28,23 +23,6 @@ type Consumer = Readonly<{
   sweep(context: VisitContext): Promise<unknown>;
   wake(key: string, context: VisitContext): Promise<unknown>;
   streams: OrderedDelivery;
-}>;
-
-/** What all processes of a simulation share. */
-export type World = Readonly<{
-  plan: Schedule;
-  mutation: Mutation;
-  random: Random;
-  clock: VirtualClock;
-  store: MemoryStreams;
-  payloads: PayloadStore;
-  recording: Recording;
-  traffic: Traffic;
-  faults: Faults;
-  deadLettered: Set<string>;
-  deliver(sent: Sent): void;
-  /** Asks for a look at a key at that time. */
-  wake(key: string, atMs: number): void;
 }>;
 
 export function startConsumer(world: World, died: () => void): Consumer {

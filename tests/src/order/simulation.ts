@@ -14,10 +14,11 @@ import { type Recording, checkedHandlers } from './checking-handler.ts';
 import { drawnFaults, FAULTS_END_MS } from './drawn-faults.ts';
 import type { Mutation } from './mutation.ts';
 import { CONSUMER, contextFor, refOf, type Schedule } from './schedule.ts';
-import { startConsumer, type World } from './simulated-process.ts';
+import { startConsumer } from './simulated-process.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { watchedStore } from './watched-store.ts';
 import { keysOf, type Sent, type Traffic, traffic } from './traffic.ts';
+import type { World } from './world.ts';
 
 export type Simulated = Readonly<{
   traffic: Traffic;

@@ -81,7 +81,7 @@ test('cyclesOf reports each cycle once and ignores chains', () => {
   assert.deepEqual(cyclesOf(new Map(Object.entries(graph))), [['d', 'e'], ['a', 'b', 'c'], ['g']]);
 });
 
-for (const folder of ['shared/src', 'emulator/src', 'functions/src']) {
+for (const folder of ['shared/src', 'emulator/src', 'functions/src', 'desk/src', 'tests/src']) {
   test(`no files of ${folder} import each other in a cycle`, () => {
     assert.deepEqual(cyclesOf(readGraph(folder)), []);
   });
