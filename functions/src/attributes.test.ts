@@ -1,6 +1,4 @@
-/**
- * Attributes that only look like those of the contract, before each function as it is put together.
- */
+/** Tests how each assembled function handles misspelled or unapplied toolkit attributes. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { type Message, type OutgoingMessage, silent } from 'pubsub-guarantees';
@@ -44,7 +42,7 @@ async function setUp(target: string, environment: Readonly<Record<string, string
     },
   };
   let id = 0;
-  /** To what topic it went, and with what reason. */
+  /** Delivers a message, and returns the topic that it was published to and its dead-letter reason. */
   const send = async (attributes: Readonly<Record<string, string>>): Promise<string> => {
     const message: Message = {
       id: String((id += 1)),
@@ -64,7 +62,7 @@ async function setUp(target: string, environment: Readonly<Record<string, string
   return { send, warned };
 }
 
-/** For each function what it passes on with a warning. */
+/** For each function, the attributes that it forwards with a warning. */
 const SUSPICIOUS = {
   dedup: [{ dedupID: 'x' }, { delay: '60' }, { sequence: '1', sequenceKey: 'k' }],
   delay: [{ 'dedup-id': 'x' }, { Delay: '60' }, { sequence: '1', sequenceKey: 'k' }],
@@ -73,7 +71,7 @@ const SUSPICIOUS = {
 } as const;
 
 for (const [target, messages] of Object.entries(SUSPICIOUS)) {
-  test(`${target} passes on what only looks like the contract, and warns`, async () => {
+  test(`${target} forwards a message with a suspicious attribute and logs a warning`, async () => {
     for (const attributes of messages) {
       const { send, warned } = await setUp(target);
       assert.equal(await send(attributes as Readonly<Record<string, string>>), 'out');
@@ -81,7 +79,7 @@ for (const [target, messages] of Object.entries(SUSPICIOUS)) {
     }
   });
 
-  test(`${target} with STRICT_ATTRIBUTES=on gives it to the dead letters`, async () => {
+  test(`${target} dead-letters a message with a suspicious attribute if STRICT_ATTRIBUTES=on`, async () => {
     for (const attributes of messages) {
       const { send, warned } = await setUp(target, { STRICT_ATTRIBUTES: 'on' });
       const went = await send(attributes as Readonly<Record<string, string>>);
@@ -91,13 +89,13 @@ for (const [target, messages] of Object.entries(SUSPICIOUS)) {
   });
 }
 
-test('attributes that the function applies are passed without a warning, also where it is strict', async () => {
+test('attributes that a function applies cause no warning, even with STRICT_ATTRIBUTES=on', async () => {
   for (const [target, attributes] of [
     ['dedup', { dedupId: 'x', tenant: 'a' }],
     ['fifo', { sequence: '1', sequenceKey: 'k' }],
     ['pipeline', { sequence: '1', sequenceKey: 'k' }],
     ['pipeline', {}],
-    // What `fifo` in front has applied.
+    // Attributes that an upstream `fifo` function has already applied.
     ['dedup', { sequence: '7', sequenceKey: 'k', fencingToken: '3' }],
   ] as const) {
     const { send, warned } = await setUp(target, { STRICT_ATTRIBUTES: 'on' });

@@ -1,4 +1,4 @@
-/** The library's `cloudEventHandler` behind the functions framework, over sockets. */
+/** Tests the library's `cloudEventHandler` in the Functions Framework, over real sockets. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
@@ -87,7 +87,7 @@ test('a message runs once per function and topic, even after its trigger is recr
   assert.equal(seen.length, 3);
 });
 
-test('other events are identified by source and ID, and the handler can read the original', async (t) => {
+test('non-Pub/Sub events are deduplicated by source and ID, and cloudEventOf returns the original', async (t) => {
   const { seen, handler } = recorder();
   const { send } = await serve(t, 'resize', handler);
   const protobuf = { ...uploaded('a', '2'), data: Buffer.from([0xff, 0]) };
@@ -104,7 +104,7 @@ test('other events are identified by source and ID, and the handler can read the
   assert.deepEqual(seen[0]?.publishTime, new Date(time));
 });
 
-test('every nack is a logged 500 whose error mentions retries', async (t) => {
+test('a nack returns 500 and logs an error that mentions retry: true', async (t) => {
   const printed = t.mock.method(console, 'error', () => {});
   const failures: Record<string, Handler> = {
     throws: () => Promise.reject(new Error('down')),
@@ -120,7 +120,7 @@ test('every nack is a logged 500 whose error mentions retries', async (t) => {
   }
 });
 
-test('a published dead letter is acknowledged and identifies its event', async (t) => {
+test("a dead-lettered event is acknowledged, and its dead letter has the event's subject", async (t) => {
   const publisher = memoryPublisher();
   const fail: Handler = () => Promise.reject(new PermanentError('BAD_IMAGE', 'not a PNG'));
   const { send } = await serve(t, 'thumbnail', guarded(fail, { publisher, deadLetterTopic: 'dead' }));
@@ -174,7 +174,7 @@ test('the Firebase recipe keeps a document deleted when older changes arrive lat
   assert.deepEqual(handled, ['a updated 2', 'b created 1', 'a deleted 4', 'a created 5']);
 });
 
-test('the adapter rejects a message, and deliver rejects an event', async () => {
+test('cloudEventHandler rejects a bare message, and deliver rejects a CloudEvent', async () => {
   const { seen, handler } = recorder();
   const event = published('orders', 's');
   const options = { consumer: 'book', handlerTimeout: '50s', log: silent } as const;

@@ -11,7 +11,7 @@ const BASE = {
   TASKS_LOCATION: 'us-central1',
 };
 
-test('fills in short names and defaults', () => {
+test('readConfig expands short names and applies defaults', () => {
   assert.deepEqual(readConfig({ ...BASE, MAX_BYTES_IN_FLIGHT: '20000000' }, 'pipeline'), {
     name: 'pipeline',
     project: 'p',
@@ -50,7 +50,7 @@ test('fills in short names and defaults', () => {
   });
 });
 
-test('the bytes in flight are a whole number of at least a mebibyte, and by default what fits the memory', () => {
+test('MAX_BYTES_IN_FLIGHT must be an integer of at least 1 MiB, and has a default', () => {
   const bytes = (value: string) => readConfig({ ...BASE, MAX_BYTES_IN_FLIGHT: value }, 'pipeline');
   for (const wrong of ['0', '1000', '-1', '20MB', '1e9']) {
     assert.throws(() => bytes(wrong), {
@@ -60,7 +60,7 @@ test('the bytes in flight are a whole number of at least a mebibyte, and by defa
   assert.ok(readConfig(BASE, 'pipeline').maxBytesInFlight >= 14 * 1_048_576);
 });
 
-test('the platform’s timeout, the check of the windows and the log level are optional and validated', () => {
+test('readConfig reads and validates FUNCTION_TIMEOUT, CHECK_WINDOWS and LOG_LEVEL', () => {
   const set = { FUNCTION_TIMEOUT: '540s', CHECK_WINDOWS: 'off', LOG_LEVEL: 'debug' };
   const { functionTimeout, checkWindows, debug } = readConfig({ ...BASE, ...set }, 'dedup');
   assert.deepEqual([functionTimeout, checkWindows, debug], ['540s', 'off', true]);
@@ -77,7 +77,7 @@ test('the platform’s timeout, the check of the windows and the log level are o
   }
 });
 
-test('takes full names, the service name as consumer, and a republisher elsewhere', () => {
+test('readConfig accepts full resource names, K_SERVICE as the consumer and a republisher URL', () => {
   const config = readConfig(
     {
       ...BASE,
@@ -223,7 +223,7 @@ const REFUSED: readonly (readonly [
 ];
 
 for (const [what, target, variables, says] of REFUSED) {
-  test(`refuses ${what}, naming the variable`, () => {
+  test(`readConfig rejects ${what} and names the variable`, () => {
     assert.throws(() => readConfig({ ...BASE, ...variables }, target), {
       name: 'ConfigError',
       message: says,
@@ -231,7 +231,7 @@ for (const [what, target, variables, says] of REFUSED) {
   });
 }
 
-test('does not repeat a Redis URL that it refuses, because it may hold a password', () => {
+test('the error for an invalid REDIS_URL omits the URL, which may contain a password', () => {
   const variables = { ...BASE, DEDUP_STORE: 'redis', REDIS_URL: 'secret@host' };
   assert.throws(
     () => readConfig(variables, 'dedup'),
@@ -239,7 +239,7 @@ test('does not repeat a Redis URL that it refuses, because it may hold a passwor
   );
 });
 
-test('claims in Postgres have a URL, a schema, a way in and a number of connections', () => {
+test('readConfig reads and validates the POSTGRES_* variables for DEDUP_STORE=postgres', () => {
   const given = { ...BASE, DEDUP_STORE: 'postgres', POSTGRES_URL: 'postgresql://worker@10.0.0.3/shop' };
   const read = (variables: Readonly<Record<string, string>> = {}) =>
     readConfig({ ...given, ...variables }, 'dedup').dedup?.postgres;
@@ -279,7 +279,7 @@ test('claims in Postgres have a URL, a schema, a way in and a number of connecti
   }
 });
 
-test('keys in Redis may have a prefix of their own', () => {
+test('REDIS_PREFIX sets the key prefix, and requires DEDUP_STORE=redis', () => {
   const redis = { ...BASE, DEDUP_STORE: 'redis', REDIS_URL: 'redis://r:6379' };
   assert.equal(readConfig(redis, 'dedup').dedup?.redisPrefix, undefined);
   assert.equal(readConfig({ ...redis, REDIS_PREFIX: 'run-1:' }, 'dedup').dedup?.redisPrefix, 'run-1:');
@@ -293,7 +293,7 @@ test('keys in Redis may have a prefix of their own', () => {
   );
 });
 
-test('wake-ups and the outbox are read where they mean something, and refused elsewhere', () => {
+test('wake-up and outbox variables are rejected in functions that would ignore them', () => {
   const wake = { WAKE_QUEUE: 'wake', WAKE_URL: 'https://f', WAKE_SERVICE_ACCOUNT: 'a@b' };
   const { wake: read, outbox } = readConfig({ ...BASE, ...wake, OUTBOX: 'on' }, 'fifo');
   assert.equal(read?.queue, 'projects/p/locations/us-central1/queues/wake');

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { freePort, PROGRAM_PRELOAD, startStack, until } from 'pubsub-guarantees-emulator';
 
-test('stores a push under the consumer of its path, refuses it while the store fails, and sweeps', async (t) => {
+test("the dead-letters function stores a push under its path's consumer, or returns 503 if it cannot", async (t) => {
   const stack = await startStack({ services: ['firestore'] });
   const port = await freePort();
   const framework = fileURLToPath(

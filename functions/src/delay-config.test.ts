@@ -8,7 +8,7 @@ const read = (variables: Record<string, string>) =>
   delayConfig({ ...BASE, ...variables }, 'p', 'TARGET_TOPIC');
 const full = (id: string): string => `projects/p/locations/us-central1/queues/${id}`;
 
-test('one queue, as it always was, and several: by ID or by full name', () => {
+test('DELAY_QUEUE and DELAY_QUEUES accept queue IDs and full names', () => {
   assert.deepEqual(read({ DELAY_QUEUE: 'a' }).queues, [full('a')]);
   assert.deepEqual(read({ DELAY_QUEUES: 'a' }).queues, [full('a')]);
   const elsewhere = 'projects/q/locations/europe-west1/queues/c';
@@ -17,7 +17,7 @@ test('one queue, as it always was, and several: by ID or by full name', () => {
   assert.deepEqual(read({ DELAY_QUEUES: ' ', DELAY_QUEUE: 'a' }).queues, [full('a')]);
 });
 
-test('the ledger keeps what has a key unless all is asked for or nothing; the payload store is on', () => {
+test('DELAY_LEDGER defaults to keys and DELAY_PAYLOADS to on, and both can be changed', () => {
   const { ledger, payloads } = read({ DELAY_QUEUE: 'a' });
   assert.deepEqual([ledger, payloads], ['keys', true]);
   for (const value of ['keys', 'all', 'off'] as const) {
@@ -59,7 +59,7 @@ const REFUSED: readonly (readonly [what: string, variables: Record<string, strin
   ],
 ];
 for (const [what, variables, says] of REFUSED) {
-  test(`refuses ${what}, naming the variable`, () => {
+  test(`delayConfig rejects an invalid queue or option and names the variable: ${what}`, () => {
     assert.throws(
       () => read(variables),
       (error) => error instanceof ConfigError && says.test(error.message),

@@ -1,4 +1,4 @@
-/** The deprecated variables and `/sweep` fields, on a function that runs against the local stack. */
+/** Tests the deprecated variables and `/sweep` fields, including on a function that runs against the local stack. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ const policies = (environment: Readonly<Record<string, string>>): readonly strin
   return [onPoison, onGap];
 };
 
-test('ORDER_POISON and ORDER_GAP set the policies', () => {
+test('the deprecated ORDER_POISON and ORDER_GAP set onPoison and onGap', () => {
   assert.deepEqual(policies({ ORDER_POISON: 'skip', ORDER_GAP: 'wait' }), ['skip', 'wait']);
   assert.deepEqual(policies({ ORDER_POISON: 'halt', ORDER_GAP: 'skip' }), ['block', 'skip']);
   assert.throws(() => policies({ ORDER_POISON: 'drop' }), /ORDER_POISON is "drop"\. Expected: halt or skip/);
@@ -34,7 +34,7 @@ test('a deprecated variable and its replacement must agree', () => {
   assert.throws(() => policies({ ...agreeing, ORDER_GAP: 'wait' }), /ORDER_GAP is "wait".*ORDER_ON_GAP=skip/);
 });
 
-test('each deprecated /sweep field repeats its current field', () => {
+test('each deprecated /sweep field has the same value as its replacement', () => {
   const swept = { due: 3, done: 2, failed: 1, isWhole: true };
   const outbox = { ...swept, blocked: 4 };
   assert.deepEqual(
@@ -49,7 +49,7 @@ test('each deprecated /sweep field repeats its current field', () => {
   );
 });
 
-test('a function with ORDER_GAP=skip warns once, skips a gap, and returns the deprecated /sweep fields', async (t) => {
+test('a function with the deprecated ORDER_GAP=skip warns once and still skips a gap', async (t) => {
   const stack = await startStack({ project: 'demo-project' });
   const port = await freePort();
   const host = fileURLToPath(new URL('host.ts', import.meta.url));

@@ -32,7 +32,7 @@ const NO_ADDRESSES = [
 ];
 
 for (const variable of VARIABLES) {
-  test(`${variable} with an address that no client can use does not start, whatever the function`, () => {
+  test(`every function rejects a ${variable} that is not host:port`, () => {
     for (const name of NAMES) {
       for (const value of NO_ADDRESSES) {
         assert.throws(
@@ -50,7 +50,7 @@ for (const variable of VARIABLES) {
     }
   });
 
-  test(`${variable} on a deployed instance does not start, and says that it is one`, () => {
+  test(`readConfig rejects ${variable} on a deployed instance`, () => {
     for (const mark of ['K_SERVICE', 'K_REVISION', 'GAE_INSTANCE', 'GAE_DEPLOYMENT_ID', 'GAE_VERSION']) {
       const environment = { ...BASE, [variable]: '127.0.0.1:8085', [mark]: 'orders' };
       assert.throws(() => readConfig(environment, 'pipeline'), {
@@ -61,7 +61,7 @@ for (const variable of VARIABLES) {
   });
 }
 
-test('addresses of emulators are taken as they are, IPv6 in brackets too, and empty ones are none', () => {
+test('readConfig accepts host:port emulator addresses, including IPv6, and ignores empty values', () => {
   const good = [
     '127.0.0.1:8085',
     'localhost:8085',

@@ -24,7 +24,7 @@ type Setup = Readonly<{
   environment?: Readonly<Record<string, string>>;
   publishMs?: number;
   hasBatchMethod?: boolean;
-  /** Returns the error of a request to the target topic, if it fails. */
+  /** Returns the error with which a request to the target topic fails, if any. */
   fail?(numbers: readonly number[]): Error | undefined;
 }>;
 
@@ -32,7 +32,7 @@ async function fifo({ environment, publishMs = 15, hasBatchMethod = true, fail }
   const clock = virtualClock();
   const streams = memoryStreams({ clock });
   const end = new AbortController();
-  /** The numbers of each request, such as `1 2 3` or `dead 4`. */
+  /** The sequence numbers in each Publish request, such as `1 2 3` or `dead 4`. */
   const requests: string[] = [];
   const sent: OutgoingMessage[] = [];
   const publishBatch = async (messages: readonly OutgoingMessage[]): Promise<string[]> => {
@@ -78,26 +78,26 @@ async function fifo({ environment, publishMs = 15, hasBatchMethod = true, fail }
   return { clock, requests, sent, start, send, stop, end, state: () => streams.stateOf(STREAM) };
 }
 
-test('the gap-free prefix is one request, and held messages join the request that fills their gap', async () => {
+test('fifo publishes consecutive messages in one request, including held messages', async () => {
   const { send, requests, state } = await fifo();
   assert.deepEqual(new Set(await send([3, 1, 2, 6, 5])), new Set(['ack']));
   await send([4]);
   assert.deepEqual([requests, state()?.last, state()?.held], [['1 2 3', '4 5 6'], 6, 0]);
 });
 
-test('a request has at most 50 messages', async () => {
+test('fifo publishes at most 50 messages per request', async () => {
   const { send, requests } = await fifo();
   await send(range(1, 60));
   assert.deepEqual(requests, [range(1, 50).join(' '), range(51, 60).join(' ')]);
 });
 
-test('a request has at most 1 MB, and a larger message goes alone', async () => {
+test('fifo publishes at most 1 MB per request, and a larger message in its own request', async () => {
   const { send, requests } = await fifo();
   await send(range(1, 6), (number) => ({ data: Buffer.alloc(number === 4 ? 2_000_000 : 400_000) }));
   assert.deepEqual(requests, ['1 2', '3', '4', '5 6']);
 });
 
-test('another ordering key starts another request, which is not sent after a failure', async () => {
+test('fifo starts a new request for each ordering key, and stops after a failed request', async () => {
   const fail = (numbers: readonly number[]) =>
     numbers.includes(3) ? new TransientError('PUBLISH_TIMEOUT', 'unknown outcome') : undefined;
   const { send, requests, state } = await fifo({ fail });
@@ -105,7 +105,7 @@ test('another ordering key starts another request, which is not sent after a fai
   assert.deepEqual([requests, state()?.last, state()?.held], [['1 2', '3 4'], 2, 4]);
 });
 
-test('an unknown outcome repeats the messages with the same dedupIds, and counts no attempt', async () => {
+test('after a publish timeout, fifo resends with the same dedupIds and counts no attempt', async () => {
   const errors = [new TransientError('PUBLISH_TIMEOUT', 'unknown outcome')];
   const { clock, send, requests, sent, state } = await fifo({ fail: () => errors.shift() });
   await send([1, 2, 3]);
@@ -147,7 +147,7 @@ test('with ORDER_ON_POISON=skip only the poison message is dead-lettered', async
   assert.deepEqual([state()?.last, state()?.skipped], [5, [{ from: 3, to: 3 }]]);
 });
 
-test('an expired message ends the request, and is dead-lettered only after its predecessors', async () => {
+test('fifo dead-letters an expired message only after its predecessors are published', async () => {
   for (const [fail, expected] of [
     [() => undefined, ['1 2', 'dead 3', '4 5']],
     [() => new TransientError('PUBLISH_TIMEOUT', 'unknown outcome'), ['1 2']],
@@ -160,7 +160,7 @@ test('an expired message ends the request, and is dead-lettered only after its p
   }
 });
 
-test('SIGTERM counts the request in flight and sends no other', async () => {
+test('on shutdown, fifo records the request in flight and sends no further request', async () => {
   const { clock, start, stop, requests, state } = await fifo();
   const answers = start(range(1, 4), (number) => ({ orderingKey: number <= 2 ? 'a' : 'b' }));
   await clock.advance(5);
@@ -169,7 +169,7 @@ test('SIGTERM counts the request in flight and sends no other', async () => {
   assert.deepEqual([requests, state()?.last, state()?.lease], [['1 2'], 2, null]);
 });
 
-test('a request that is unconfirmed when the process must end releases the lease', async () => {
+test('fifo releases the lease if a request is still unconfirmed at the shutdown deadline', async () => {
   const { clock, start, end, requests, state } = await fifo({ publishMs: 9_000 });
   const answers = start([1, 2, 3]);
   await clock.advance(5);
@@ -179,7 +179,7 @@ test('a request that is unconfirmed when the process must end releases the lease
   assert.deepEqual([requests, state()?.last, state()?.lease], [['1 2 3'], 0, null]);
 });
 
-test('no request starts after a third of the lease', async () => {
+test('fifo takes a new lease before the next request once a third of the lease has passed', async () => {
   const { send, sent } = await fifo({ publishMs: 9_000, environment: { ORDER_LEASE: '21s' } });
   await send(range(1, 4), (number) => ({ orderingKey: number <= 2 ? 'a' : 'b' }));
   const tokens = sent.map(({ attributes }) => attributes['fencingToken']);

@@ -1,6 +1,6 @@
 /**
- * `DELAY_LEDGER=all` end to end: the function and the republisher as processes that are killed, two queues that are
- * purged, calls that fail, and payloads that no task holds, on a clock that is stopped.
+ * Tests `DELAY_LEDGER=all` end to end on a frozen clock. It kills the function and the republisher, purges both queues,
+ * injects failed calls and sends payloads that are too large for a task.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -88,7 +88,7 @@ async function launch(name: Program): Promise<void> {
   );
 }
 
-/** As a crash: nothing of it goes on. */
+/** Kills the process with SIGKILL to simulate a crash. */
 async function kill(name: Program): Promise<void> {
   const child = children.get(name)!;
   const gone = new Promise((resolve) => child.once('exit', resolve));
@@ -182,21 +182,21 @@ const sweep = async (): Promise<void> => {
   const response = await fetch(`http://127.0.0.1:${functionPort}/sweep`, { method: 'POST' });
   assert.equal(response.status, 200, await response.text());
 };
-/** Moves on step by step, each with a turn of the sweep. */
+/** Advances the clock in steps, and runs the sweep after each step. */
 async function settle(turns: number, stepMs: number): Promise<void> {
   for (let turn = 0; turn < turns; turn += 1) {
     await stack.clock.advance(stepMs);
     await sweep();
   }
 }
-/** Half a second in some calls, so that a kill finds others before, in and after them. */
+/** Delays some calls by half a second, so that a kill hits deliveries before, during and after those calls. */
 const slow = (service: string, method: string, nth: readonly number[]) => ({
   service,
   method,
   nth,
   action: { type: 'delay', ms: 500 },
 });
-/** Once so many calls were slow: in the middle of them. */
+/** Kills and restarts the process once `calls` delayed calls have begun. */
 async function killedDuring(name: Program, method: string, calls: number): Promise<void> {
   const met = (): number => stack.faults.log().filter((fault) => fault.method === method).length;
   await until(
@@ -207,7 +207,7 @@ async function killedDuring(name: Program, method: string, calls: number): Promi
   await launch(name);
 }
 
-test('killed at work, purged and refused: each message comes, none early, repeats under one dedupId', async () => {
+test('every delayed message survives kills and purged queues, and none arrives early', async () => {
   const dueMs = stack.clock.now() + 600 * SECOND_MS;
   const at = new Date(dueMs).toISOString();
   const large = (): Buffer => randomBytes(150_000);
@@ -249,11 +249,11 @@ test('killed at work, purged and refused: each message comes, none early, repeat
   }
   await stack.clock.advance(dueMs - stack.clock.now() - 1);
   assert.deepEqual([await pulled('later-out'), tasks()], [[], 0]);
-  // Lost for as long as the sweep takes a task for late.
+  // The purged tasks are not recreated until the sweep considers them overdue.
   await settle(1, 600 * SECOND_MS - SECOND_MS);
   assert.equal(tasks(), 0);
 
-  // One call may carry many messages: how many calls there will be depends on how the tasks come in.
+  // One Publish call may carry many messages, so the number of calls depends on the timing of the tasks.
   stack.faults.set({ rules: [slow('pubsub', 'Publish', [1, 2, 4, 5, 7, 8])] });
   await stack.clock.advance(2 * SECOND_MS);
   const recovering = sweep();

@@ -16,14 +16,17 @@ const BASE = {
 type Case = Readonly<{
   relation: `${LimitName} < ${LimitName}`;
   name: string;
-  /** Just what does not fit, and what it says. */
+  /** Settings that only just violate the relation. `says` is the expected error. */
   refused: Record<string, string>;
   says: string;
-  /** Just what fits. */
+  /** Settings that only just satisfy the relation. */
   accepted: Record<string, string>;
 }>;
 
-/** One for each relation between settings; those about calls hold for every lease, and are tested below. */
+/**
+ * One case for each relation between settings. The relations of store timeouts hold for any lease, and are tested
+ * below.
+ */
 const CASES: readonly Case[] = [
   {
     relation: 'minimum handler time < HANDLER_TIMEOUT',
@@ -84,7 +87,7 @@ const CASES: readonly Case[] = [
 ];
 
 for (const { relation, name, refused, says, accepted } of CASES) {
-  test(`does not start where this does not hold: ${relation}`, () => {
+  test(`readConfig rejects settings that violate ${relation}`, () => {
     assert.throws(
       () => readConfig({ ...BASE, ...refused }, name),
       (error: Error) => {
@@ -104,13 +107,13 @@ const CALLS = [
   'stream transaction timeout < ORDER_LEASE',
 ];
 
-test('each relation of the table has a test here', () => {
+test('every entry of RELATIONS has a test case', () => {
   const named = RELATIONS.map(({ small, large }) => `${small} < ${large}`);
   const tested: readonly string[] = [...CASES.map(({ relation }) => relation), ...CALLS];
   assert.deepEqual(named.toSorted(), tested.toSorted());
 });
 
-test('calls of a store end while the lease that they are about holds, however short it is', () => {
+test('store timeouts fit within the lease, however short the lease is', () => {
   for (const lease of ['1s', '2s', '10s', '30s', '1h'] as const) {
     const leaseMs = toMilliseconds(lease);
     assert.ok(toMilliseconds(claimCall(lease)) * 2 <= leaseMs, lease);
@@ -122,7 +125,7 @@ test('calls of a store end while the lease that they are about holds, however sh
   assert.deepEqual([claimCall('1h'), orderCall('1h'), orderTransaction('1h')], ['5s', '10s', '20s']);
 });
 
-test('a relation is not judged for a function that does not have it', () => {
+test('readConfig skips relations between settings that the function does not use', () => {
   readConfig({ ...BASE, ORDER_LEASE: '1s' }, 'fifo');
   readConfig({ ...BASE, ORDER_LEASE: '1s', ORDER_ON_GAP: 'skip', ORDER_GAP_TIMEOUT: '1s' }, 'dedup');
   readConfig({ ...BASE, DEDUP_RETENTION: '2s', DEDUP_LEASE: '3s' }, 'delay');

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 const PACKAGE = fileURLToPath(new URL('..', import.meta.url));
 const framework = createRequire(import.meta.url).resolve('@google-cloud/functions-framework');
 
-/** A function as a deployed instance starts it, with this environment and nothing else. */
+/** Starts a function as the platform does, with only these environment variables. */
 async function start(
   target: string,
   env: Record<string, string>,
@@ -19,7 +19,7 @@ async function start(
   const child = spawn(process.execPath, ['--conditions=source', ...args], {
     env,
     stdio: ['ignore', 'ignore', 'pipe'],
-    // One that does start is ended.
+    // Kills a function that starts unexpectedly.
     timeout: 240_000,
   });
   let err = '';
@@ -28,7 +28,7 @@ async function start(
   return { code, err };
 }
 
-test('a function without its variables does not start, and names the first one in one line', async () => {
+test('a function without environment variables exits and names the first missing variable', async () => {
   const { code, err } = await start('dedup', {});
   assert.equal(code, 1);
   assert.equal(err, 'cannot start: GOOGLE_CLOUD_PROJECT is not set. Expected: the project ID.\n');
@@ -40,14 +40,14 @@ test('a function without a dead-letter topic does not start', async () => {
   assert.match(err, /^cannot start: DEAD_LETTER_TOPIC is not set\. Expected: [^\n]+\n$/);
 });
 
-test('a function that is led to an emulator which no client can reach does not start', async () => {
+test('a function with a malformed PUBSUB_EMULATOR_HOST does not start', async () => {
   const env = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead' };
   const { code, err } = await start('dedup', { ...env, PUBSUB_EMULATOR_HOST: '::1:21000' });
   assert.equal(code, 1);
   assert.match(err, /^cannot start: PUBSUB_EMULATOR_HOST is "::1:21000"\. Expected: host:port[^\n]+\n$/);
 });
 
-test('a function that enforces its windows does not start where one is broken', async () => {
+test('a function with CHECK_WINDOWS=enforce does not start if its time limits conflict', async () => {
   const env = { GOOGLE_CLOUD_PROJECT: 'p', TARGET_TOPIC: 'out', DEAD_LETTER_TOPIC: 'dead' };
   const broken = { CHECK_WINDOWS: 'enforce', PUBLISHER_REPEATS_WITHIN: '9d' };
   const { code, err } = await start('dedup', { ...env, ...broken, METADATA_SERVER_DETECTION: 'none' });
@@ -55,13 +55,13 @@ test('a function that enforces its windows does not start where one is broken', 
   assert.match(err, /^cannot start: CHECK_WINDOWS is "enforce".*REPEAT_OUTLIVES_RECORDS/);
 });
 
-test('an unknown target does not start, and the known ones are named', async () => {
+test('an unknown FUNCTION_TARGET fails at startup with a list of the valid targets', async () => {
   const { code, err } = await start('nonsense', { GOOGLE_CLOUD_PROJECT: 'p' });
   assert.equal(code, 1);
   assert.match(err, /FUNCTION_TARGET is "nonsense"\. Expected: one of dedup, delay, fifo, pipeline, saga/);
 });
 
-test('a body that is none is refused by the function itself, and not by the parsers in front of it', async (context) => {
+test("invalid JSON is rejected by the function, not by the framework's body parser", async (context) => {
   const port = await freePort();
   const child = spawn(
     process.execPath,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { orderConfig } from './order-config.ts';
 
-test('by default a stream waits and is blocked: nothing is skipped or acknowledged unasked', () => {
+test('by default, a stream waits at a gap and blocks at a poison message', () => {
   assert.deepEqual(orderConfig({}), {
     lease: '60s',
     start: 1,
@@ -16,7 +16,7 @@ test('by default a stream waits and is blocked: nothing is skipped or acknowledg
   });
 });
 
-test('each variable is read', () => {
+test('orderConfig reads every ORDER_* variable', () => {
   const environment = {
     ORDER_LEASE: '5s',
     ORDER_START: '42',
@@ -41,7 +41,7 @@ test('each variable is read', () => {
   });
 });
 
-test('a stream may begin at its publisher’s counter', () => {
+test('ORDER_START accepts counter and rejects other words', () => {
   assert.equal(orderConfig({ ORDER_START: 'counter' }).start, 'counter');
   assert.throws(
     () => orderConfig({ ORDER_START: 'first' }),
@@ -49,7 +49,7 @@ test('a stream may begin at its publisher’s counter', () => {
   );
 });
 
-test('a wrong value is refused by the name of its variable', () => {
+test('orderConfig rejects an invalid value and names its variable', () => {
   const wrong = {
     ORDER_START: '0',
     ORDER_MAX_ATTEMPTS: '1.5',

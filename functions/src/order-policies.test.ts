@@ -1,6 +1,6 @@
 /**
- * What `fifo` does by configuration where the order of messages says nothing: two sources of one key, and numbers that
- * are done and come with content that is not remembered.
+ * Tests the `fifo` options for two ambiguous cases: one key that arrives from two sources, and a handled sequence
+ * number whose content is no longer remembered.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -34,7 +34,7 @@ async function fifo(environment: Readonly<Record<string, string>>) {
     subscriptionWindows: async () => undefined,
     evictionPolicy: Promise.resolve(undefined),
   });
-  /** Numbers 1 to `count`, one after the other. All of them are acknowledged. */
+  /** Delivers the sequence numbers 1 to `count` in order, and asserts that each is acknowledged. */
   const send = async (count: number, text: string, subscription = 'one'): Promise<void> => {
     for (let number = 1; number <= count; number += 1) {
       const message: Message = {
@@ -49,7 +49,7 @@ async function fifo(environment: Readonly<Record<string, string>>) {
       assert.equal(settle(await clock.until(deliver(handler, message, options))), 'ack');
     }
   };
-  /** How many messages were published for each reason, or without one. */
+  /** Counts the published messages by dead-letter reason, or as `forwarded`. */
   const counts = (): Readonly<Record<string, number>> => {
     const found: Record<string, number> = {};
     for (const { attributes } of published) {
@@ -61,35 +61,35 @@ async function fifo(environment: Readonly<Record<string, string>>) {
   return { send, counts };
 }
 
-test('one key through two subscriptions is two streams: every message of both is forwarded', async () => {
+test('by default, the same key from two subscriptions forms two streams', async () => {
   const { send, counts } = await fifo({});
   await send(40, 'first', 'one');
   await send(40, 'second', 'two');
   assert.deepEqual(counts(), { forwarded: 80 });
 });
 
-test('ORDER_SCOPE=consumer makes them one stream, in which a second content of a number is a conflict', async () => {
+test('with ORDER_SCOPE=consumer, two subscriptions share a stream and differing data conflicts', async () => {
   const { send, counts } = await fifo({ ORDER_SCOPE: 'consumer' });
   await send(40, 'first', 'one');
   await send(40, 'second', 'two');
   assert.deepEqual(counts(), { forwarded: 40, SEQUENCE_CONFLICT: 40 });
 });
 
-test('SOURCE_SUBSCRIPTION names the source, whatever subscription a message comes through', async () => {
+test('with SOURCE_SUBSCRIPTION, messages from all subscriptions share a stream', async () => {
   const { send, counts } = await fifo({ SOURCE_SUBSCRIPTION: 'both' });
   await send(40, 'same', 'one');
   await send(40, 'same', 'two');
   assert.deepEqual(counts(), { forwarded: 40 });
 });
 
-test('numbering that begins again is never acknowledged silently: a message that cannot be compared is a dead letter', async () => {
+test('if sequence numbers restart with new data, every repeated number is dead-lettered', async () => {
   const { send, counts } = await fifo({});
   await send(150, 'first');
   await send(150, 'second');
   assert.deepEqual(counts(), { forwarded: 150, SEQUENCE_STALE_UNKNOWN: 50, SEQUENCE_CONFLICT: 100 });
 });
 
-test('ORDER_ON_UNKNOWN_STALE=ack is for a replay: what cannot be compared is acknowledged', async () => {
+test('ORDER_ON_UNKNOWN_STALE=ack acknowledges replayed messages that are too old to compare', async () => {
   const { send, counts } = await fifo({ ORDER_ON_UNKNOWN_STALE: 'ack' });
   await send(150, 'same');
   await send(150, 'same');

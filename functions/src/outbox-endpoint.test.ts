@@ -17,19 +17,19 @@ async function answered(created: () => Promise<Tailed>) {
   return { status, body: JSON.parse(body) as unknown, lines };
 }
 
-test('an event is acknowledged once its row is published, or is another’s to publish', async () => {
+test('POST /outbox returns 200 if the row is published or left to another publisher', async () => {
   for (const outcome of ['sent', 'left'] as const) {
     assert.deepEqual(await answered(async () => outcome), { status: 200, body: { outcome }, lines: [] });
   }
 });
 
-test('an event whose row could not be published, or not be read, is delivered again', async () => {
+test('POST /outbox returns 503 if the row cannot be read or published', async () => {
   assert.equal((await answered(async () => 'failed')).status, 503);
   const down = await answered(() => Promise.reject(new TransientError('STORE_UNAVAILABLE', 'down')));
   assert.deepEqual([down.status, down.lines.length], [503, 1]);
 });
 
-test('an event that can never be used is refused, with a line that names it', async () => {
+test('POST /outbox returns 400 and logs an error for an event that is not about an outbox row', async () => {
   const refused = await answered(() => Promise.reject(new PermanentError('EVENT_REFUSED', 'no event')));
   assert.deepEqual(refused, {
     status: 400,

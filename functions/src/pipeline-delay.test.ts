@@ -1,4 +1,4 @@
-/** Delayed messages on their way through `pipeline`: out by its delay stage, back in through its own source. */
+/** Tests delayed messages in `pipeline`, which leave through its delay stage and return through its source topic. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Message, silent } from 'pubsub-guarantees';
@@ -67,7 +67,7 @@ async function play(environment: Record<string, string> = {}) {
     const outcome = await clock.until(deliver(handler, received, options));
     return outcome.kind === 'ack' ? outcome.reason : outcome.kind;
   };
-  /** Runs every task that is due, and hands back what it publishes, as Pub/Sub would. */
+  /** Runs every due task, and delivers the republished messages to the pipeline as Pub/Sub would. */
   const due = async (): Promise<readonly string[]> => {
     const before = publisher.published.length;
     for (const { body, scheduleTimeMs } of tasks.values()) {
@@ -83,7 +83,7 @@ async function play(environment: Record<string, string> = {}) {
 }
 
 for (const DELAY_LEDGER of ['keys', 'all']) {
-  test(`B35: what comes back is no repeat of what was put aside, however long that was, nor is a repeat of it new (${DELAY_LEDGER})`, async () => {
+  test(`B35: a delayed message is forwarded once, even if its delay exceeds the dedup retention (${DELAY_LEDGER})`, async () => {
     const { clock, message, receive, due, forwarded } = await play({ DELAY_LEDGER, DEDUP_RETENTION: '1h' });
     const delayed = message({ delay: '7200', tenant: 'a' });
     assert.equal(await receive(delayed), 'scheduled');
@@ -93,14 +93,14 @@ for (const DELAY_LEDGER of ['keys', 'all']) {
     assert.deepEqual(await due(), ['handled']);
     const [{ attributes }] = forwarded() as [ReturnType<typeof forwarded>[0]];
     assert.deepEqual([attributes['tenant'], attributes['dedupId']], ['a', 'in/1']);
-    // The source message once more, after its due time: whichever way the function takes, the message is known.
+    // A redelivery of the source message after its due time is a duplicate, with either ledger setting.
     await clock.advance(60_000);
     assert.equal(await receive(delayed), 'duplicate');
     assert.deepEqual(forwarded().length, 1);
   });
 }
 
-test('a schedule by key goes through the pipeline: replaced, withdrawn, too late, and anew', async () => {
+test('the pipeline replaces, cancels and reuses a schedule by its scheduleKey', async () => {
   const { clock, message, receive, due, forwarded } = await play();
   const texts = () => forwarded().map(({ data }) => Buffer.from(data).toString());
   const send = (text: string, asked: Record<string, string>, scheduleKey = 'k') =>
@@ -124,7 +124,7 @@ test('a schedule by key goes through the pipeline: replaced, withdrawn, too late
   assert.deepEqual([scheduleKey, deliverAt, delay], [undefined, undefined, undefined]);
 });
 
-test('attributes of the longest values keep their room through delay, ledger and pipeline', async () => {
+test('a message with 100 attributes and 1,024-byte IDs survives a delay in the pipeline', async () => {
   const { clock, message, receive, due, forwarded } = await play();
   const [dedupId, scheduleKey] = ['d', 'k'].map((letter) => letter.repeat(1_024)) as [string, string];
   const theirs = Object.fromEntries(Array.from({ length: 97 }, (_, n) => [`a${n}`, 'x']));

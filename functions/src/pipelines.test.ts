@@ -33,7 +33,7 @@ function parts(target: string, outbox?: OutboxPorts) {
   });
 }
 
-test('every function relays the outbox by its sweep where it is configured to, and cleans its payload store', async () => {
+test('every function has outbox and payload sweeps if an outbox is configured', async () => {
   const outbox: OutboxPorts = {
     repair: { republish: async () => [] },
     sweep: () => Promise.reject(new Error('not called here')),
@@ -52,7 +52,7 @@ test('every function relays the outbox by its sweep where it is configured to, a
   );
 });
 
-test('what has streams can be woken, and nothing else', async () => {
+test('only fifo and pipeline support wake-ups', async () => {
   for (const target of ['dedup', 'delay', 'fifo', 'pipeline']) {
     assert.equal((await parts(target)).wake !== undefined, ['fifo', 'pipeline'].includes(target), target);
   }

@@ -1,6 +1,4 @@
-/**
- * What the functions do by configuration where the guarantee ends: a conflict, and a claim store that is down.
- */
+/** Tests the functions' options for a dedupId conflict and for an unavailable claim store. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { type Message, type OutgoingMessage, silent, TransientError } from 'pubsub-guarantees';
@@ -66,7 +64,7 @@ async function setUp(
 }
 
 for (const target of ['dedup', 'pipeline'] as const) {
-  test(`${target}: other data under a used dedupId is a dead letter that names both messages`, async () => {
+  test(`${target}: a reused dedupId with different data is dead-lettered with both message IDs`, async () => {
     const { send, published, topics } = await setUp(target, {});
     assert.deepEqual([await send('17', 'A'), await send('18', 'B')], ['ack', 'ack']);
     assert.deepEqual(topics(), [OUT, DEAD]);
@@ -75,7 +73,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.match(deadLetterError, /Message 18 .* of message 17/);
   });
 
-  test(`${target}: DEDUP_ON_CONFLICT=ack drops it, =process forwards it`, async () => {
+  test(`${target}: DEDUP_ON_CONFLICT=ack drops a conflicting message, and process forwards it`, async () => {
     const dropping = await setUp(target, { DEDUP_ON_CONFLICT: 'ack' });
     assert.deepEqual([await dropping.send('17', 'A'), await dropping.send('18', 'B')], ['ack', 'ack']);
     assert.deepEqual(dropping.topics(), [OUT]);
@@ -84,7 +82,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.deepEqual(processing.topics(), [OUT, OUT]);
   });
 
-  test(`${target}: with the store down nothing is forwarded, or all of it with DEDUP_ON_STORE_UNAVAILABLE=process`, async () => {
+  test(`${target}: if the claim store is down, only DEDUP_ON_STORE_UNAVAILABLE=process forwards`, async () => {
     const down = (): Promise<never> => Promise.reject(new TransientError('STORE_UNAVAILABLE', 'down'));
     const store: ClaimStore = { claim: down, renew: down, complete: down, release: down };
     const waiting = await setUp(target, {}, store);

@@ -79,7 +79,7 @@ for (const [kind, variables, message] of REJECTED) {
   });
 }
 
-test('a function starts with durations that only just fit', () => {
+test('readConfig accepts policy durations at their limits', () => {
   readConfig({ ...BASE, ...DEBOUNCE, DEBOUNCE_WAIT: '300s' }, 'delay');
   readConfig({ ...BASE, ...LATEST, LATEST_RETENTION: '30001ms' }, 'dedup');
   readConfig({ ...BASE, ...LATEST, LATEST_RETENTION: '11s', DEDUP_LEASE: ' 10s' }, 'dedup');

@@ -71,7 +71,7 @@ test('pipeline: failing, blocked and unreadable streams do not pause the push su
     });
   });
   await once(endpoint.listen(0, '127.0.0.1'), 'listening');
-  // This clock never moves, so a single nack would pause the subscription for good.
+  // This clock never advances, so a single nack would pause the subscription forever.
   const server = await startPubsub({ clock: virtualClock(), pushBackoff: true });
   const pubsub = new PubSub({ projectId: 'p', apiEndpoint: server.address });
   t.after(async () => {

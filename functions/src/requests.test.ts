@@ -45,7 +45,7 @@ after(() => {
   server.closeAllConnections();
 });
 
-/** Byte for byte what is written here: clients add headers of their own. */
+/** Sends the request over a raw socket, because HTTP clients add their own headers. */
 async function send(
   headers: readonly string[],
   body: Uint8Array,
@@ -63,14 +63,14 @@ async function send(
   return { status: answer.split(' ', 2)[1] ?? '', seen: seen[0] };
 }
 
-test('another server of the process keeps its requests, also when it gets the first one', async (t) => {
+test('takeRequests does not take over another server, even if that server gets the first request', async (t) => {
   const other = createServer((_, response) => response.end('metrics')).listen(0, '127.0.0.1');
   t.after(() => other.close());
   await once(other, 'listening');
   assert.equal(await (await fetch(`http://127.0.0.1:${portOf(other)}/`)).text(), 'metrics');
 });
 
-test('a body comes as the bytes that were sent, whatever its headers call it', async () => {
+test('bodyOf returns the raw bytes regardless of Content-Type and Content-Encoding', async () => {
   const cases: [string, string[], Uint8Array][] = [
     ['no content type', [], Buffer.from('hello')],
     ['no content type that exists', ['Content-Type: garbage'], Buffer.from('hello')],
@@ -97,7 +97,7 @@ test('a body comes as the bytes that were sent, whatever its headers call it', a
   }
 });
 
-test('the headers are those that were sent', async () => {
+test('the listener receives the request headers unchanged', async () => {
   const { seen: got } = await send(
     ['Content-Type: application/json', 'Content-Encoding: gzip', 'tenant: a'],
     Buffer.from('x'),
@@ -111,19 +111,19 @@ test('the headers are those that were sent', async () => {
   assert.equal(Object.hasOwn(bare.headers, 'content-type'), false);
 });
 
-test('a body that ends early is refused', async () => {
+test('bodyOf does not return a truncated body', async () => {
   const { seen: got } = await send(['x-goog-pubsub-message-id: 1'], Buffer.from('hel'), 5);
   assert.ok(got === undefined || 'error' in got);
 });
 
-test('more than any delivery has is not kept', async () => {
+test('bodyOf discards a body that exceeds MAX_BODY_BYTES', async () => {
   const { status, seen: got } = await send([], Buffer.alloc(MAX_BODY_BYTES + 1));
   assert.equal(status, '204');
   assert.ok(got !== undefined && 'body' in got);
   assert.equal(got.body, undefined);
 });
 
-test('a failure of the function is logged and answered with 500', async () => {
+test('an error in the listener is logged and returns 500', async () => {
   const response = await fetch(`http://127.0.0.1:${portOf(server)}/broken`);
   assert.deepEqual(
     [response.status, await response.json()],

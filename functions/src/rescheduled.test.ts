@@ -20,7 +20,7 @@ const ENVIRONMENT = {
   TASKS_LOCATION: 'us-central1',
 };
 
-test('pipeline: a message that another delivery is processing comes back by a task, and not as one more delivery attempt', async () => {
+test('pipeline reschedules a message with a task if another delivery holds its claim', async () => {
   const clock = virtualClock();
   const own = memoryClaims({ clock });
   // Another delivery holds the claim for the first 40 s.

@@ -1,6 +1,6 @@
 /**
- * A rolling deployment of the function `saga`, as its platform starts it: for a while a process that knows version 1 of a
- * definition alone and one that knows versions 1 and 2 get each other's events.
+ * Tests a rolling deployment of the `saga` function. One process has only version 1 of a definition, the other has
+ * versions 1 and 2, and each receives the other's events.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -31,7 +31,7 @@ const QUEUE = `${LOCATION}/queues/later`;
 const CONSUMER = 'order-sagas';
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** Version 2 has a step more. */
+/** Version 2 has one more step. */
 const definitions = (list: string): string => `
   import { defineSaga } from ${JSON.stringify(import.meta.resolve('pubsub-guarantees/sagas'))};
   const asked = { do: ({ city }) => ({ city }), replyTimeout: '1h' };
@@ -70,7 +70,7 @@ async function startServers(t: TestContext) {
     DEAD_LETTER_TOPIC: 'dead-letters',
     DELAY_QUEUE: QUEUE,
     CONSUMER,
-    // A busy machine must not take a claim for one that was left behind.
+    // The lease is long, so that a claim does not expire on a busy machine.
     DEDUP_LEASE: '300s',
     METADATA_SERVER_DETECTION: 'none',
     PUBSUB_EMULATOR_HOST: pubsub.address,
@@ -82,7 +82,9 @@ async function startServers(t: TestContext) {
     env,
     folder,
     store,
-    /** Messages that were rescheduled: no timer is delivered here, so nothing else makes a task. */
+    /**
+     * Counts the rescheduled messages. No timers are delivered in this test, so every task is a rescheduled message.
+     */
     rescheduled: async (): Promise<number> => {
       const [found] = await queues.listTasks({ parent: QUEUE });
       return found.length;
@@ -99,7 +101,7 @@ async function startServers(t: TestContext) {
 type Servers = Awaited<ReturnType<typeof startServers>>;
 type Sent = Readonly<Record<string, string>>;
 
-/** A process of the function with these definitions; answers how to deliver to it. */
+/** Starts a function process with these definitions, and returns functions that deliver events to it. */
 async function startFunction(t: TestContext, { env, folder }: Servers, name: string, list: string) {
   const port = await freePort();
   const file = join(folder, `${name}.mjs`);
@@ -125,7 +127,7 @@ async function startFunction(t: TestContext, { env, folder }: Servers, name: str
     await response.arrayBuffer();
     return response.status;
   };
-  /** As a subscription does: again until it is acknowledged. */
+  /** Redelivers the message until it is acknowledged, as a subscription does. */
   const deliver = async (attributes: Sent, data = '{"city":"Ulm"}'): Promise<void> => {
     const id = attributes['dedupId'] ?? '';
     const publishTime = new Date().toISOString();
@@ -156,14 +158,14 @@ async function startFunction(t: TestContext, { env, folder }: Servers, name: str
   };
 }
 
-test('S15: versions 1 and 2 beside each other: instances of both end under their own plan, whichever process gets their events', async (t) => {
+test('S15: during a rolling deployment, each saga instance finishes under its own version', async (t) => {
   const local = await startServers(t);
   const { instance, rescheduled, store } = local;
   const [before, after] = await Promise.all([
     startFunction(t, local, 'before', 'v1'),
     startFunction(t, local, 'after', 'v1, v2'),
   ]);
-  // A start that names no version is one of the newest that its process knows.
+  // A start event without a version uses the newest version that the receiving process has.
   await before.start('one');
   await after.start('two');
   assert.deepEqual(await instance('one'), {
@@ -174,13 +176,13 @@ test('S15: versions 1 and 2 beside each other: instances of both end under their
   const two = { version: 2, state: 'running', steps: 'hotel doing, flight idle, letter idle' };
   assert.deepEqual(await instance('two'), two);
 
-  // The process of before does not know version 2: it writes nothing, and reschedules the event.
+  // The old process lacks version 2, so it writes nothing and reschedules the event.
   await before.done('two', 'hotel');
   assert.deepEqual([await instance('two'), await rescheduled()], [two, 1]);
   await after.done('two', 'hotel');
   assert.deepEqual((await instance('two')).steps, 'hotel done, flight doing, letter idle');
 
-  // An instance of version 1 goes on under its own plan, also in a process whose newest is version 2.
+  // An instance of version 1 keeps its plan, even in a process that has version 2.
   await after.done('one', 'hotel');
   assert.deepEqual((await instance('one')).steps, 'hotel done, letter doing');
   await before.done('one', 'letter');
@@ -204,7 +206,7 @@ test('S15: versions 1 and 2 beside each other: instances of both end under their
     steps: 'hotel done, flight done, letter done',
   });
 
-  // What an operator asks before version 1 is removed.
+  // An operator runs this query before removing version 1.
   const open = await store.list({ consumer: CONSUMER, version: 1, state: 'running', limit: 10 });
   assert.deepEqual(open.items, []);
 });

@@ -22,7 +22,7 @@ const ENVIRONMENT = {
   TASKS_LOCATION: 'us-central1',
 };
 
-test('saga has a topic and a module of its own, its inbox’s rows in the outbox, and no target', () => {
+test("the saga function's config has a saga topic, a module and an outbox, but no target topic", () => {
   const config = readConfig(ENVIRONMENT, 'saga');
   assert.deepEqual(config.saga, { topic: 'projects/p/topics/saga', module: 'sagas.js' });
   assert.equal(config.targetTopic, undefined);
@@ -40,7 +40,7 @@ test('saga has a topic and a module of its own, its inbox’s rows in the outbox
   );
 });
 
-test('saga refuses what is missing, and what it would not obey', () => {
+test('the saga function rejects missing and unsupported variables', () => {
   const wrong: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
     [{ SAGA_TOPIC: '' }, /^SAGA_TOPIC is not set\. Expected: /],
     [{ SAGA_MODULE: '' }, /^SAGA_MODULE is not set\. Expected: a file whose default export/],
@@ -71,7 +71,7 @@ async function moduleOf(t: TestContext, text: string): Promise<string> {
   return file;
 }
 
-test('a module that is not there, or exports no list, is named with what is accepted', async (t) => {
+test('sagaPorts rejects a SAGA_MODULE that is missing or exports no list of sagas', async (t) => {
   const config = readConfig(ENVIRONMENT, 'saga');
   const load = (module: string) =>
     sagaPorts(
@@ -92,10 +92,10 @@ test('a module that is not there, or exports no list, is named with what is acce
   }
 });
 
-test('its stores are made of the configuration, with options that they have', async (t) => {
+test('sagaPorts loads the definitions and creates the stores from a valid configuration', async (t) => {
   const file = await moduleOf(t, 'export default [{ name: "trip" }];');
   const config = readConfig({ ...ENVIRONMENT, COLLECTION_PREFIX: 'shop', OUTBOX_SHARDS: '4' }, 'saga');
-  // Nothing is asked of it: it connects with the first call.
+  // The client never connects, because the test makes no calls.
   const firestore = new Firestore({ projectId: 'p' });
   t.after(() => firestore.terminate());
   const ports = await sagaPorts(
@@ -120,7 +120,7 @@ const trip = defineSaga<{ city: string }>('trip', { version: 1 })
 
 type Inbox = ReturnType<typeof memoryInbox>;
 
-/** `between`: what the function has in place of its inbox. */
+/** `between` wraps or replaces the function's inbox. */
 async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more: Partial<Ports> = {}) {
   const clock = virtualClock();
   const published: OutgoingMessage[] = [];
@@ -139,7 +139,7 @@ async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more
     streams: undefined,
     ledger: undefined,
     payloads: undefined,
-    // The pipeline hands their transactions from the one to the other, and does not look into them.
+    // The casts are safe, because the pipeline only passes transactions from the inbox to the store.
     sagas: {
       definitions: [trip],
       store: store as unknown as SagaStore<Transaction>,
@@ -164,7 +164,7 @@ async function running(between: (inbox: Inbox) => Inbox = (inbox) => inbox, more
   return { clock, published, tasks, sweeps, context, deliver };
 }
 
-test('a start becomes a command, its timer becomes a task, and a copy of it is a duplicate', async () => {
+test('a start event publishes one command and schedules a timer, even if it is delivered twice', async () => {
   const { published, tasks, deliver, clock } = await running();
   const start = trip.start('t1', { city: 'Łódź' }, { topic: 'saga' });
   const outcome = await deliver(start, 'm1');
@@ -184,7 +184,7 @@ test('a start becomes a command, its timer becomes a task, and a copy of it is a
   assert.equal(tasks.created.length, 1, `it waits in the queue from ${clock.now()} on`);
 });
 
-test('the sweep wakes what no timer has woken, and what it cannot read is a dead letter', async () => {
+test('the sweep wakes a saga whose timer was lost, and an invalid event is dead-lettered', async () => {
   const { published, sweeps, context, deliver, clock } = await running();
   await deliver(trip.start('t1', { city: 'Ulm' }, { topic: 'saga' }), 'm1');
   await clock.advance(200_000);
@@ -197,7 +197,7 @@ test('the sweep wakes what no timer has woken, and what it cannot read is a dead
   assert.equal(published.at(-1)?.topic, 'projects/p/topics/dead');
 });
 
-test('an instance at which others are at work each time is rescheduled, and uses up no delivery attempt', async () => {
+test('an event that meets transaction contention is rescheduled instead of nacked', async () => {
   let refusals = 1;
   const { tasks, published, deliver, clock } = await running((inbox) => ({
     ...inbox,
@@ -215,7 +215,7 @@ test('an instance at which others are at work each time is rescheduled, and uses
     [5_000],
   );
   assert.equal(published.length, 0);
-  // It comes back under an identity that no claim holds.
+  // No claim blocks the event when it returns.
   assert.deepEqual(await deliver(start, 'm2'), ack('handled'));
 });
 
@@ -242,7 +242,7 @@ test('an event of an unreadable instance is rescheduled for a day, and then nack
   assert.equal(tasks.created.length, 1);
 });
 
-test('an instance that another deployment knows is rescheduled, and uses up no delivery attempt', async () => {
+test('an event for an unknown saga version is rescheduled instead of nacked', async () => {
   const { tasks, deliver } = await running();
   const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
   const outcome = await deliver({ ...start, attributes: { ...start.attributes, sagaVersion: '2' } }, 'm1');

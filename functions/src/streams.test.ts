@@ -1,6 +1,6 @@
 /**
- * What the function `fifo` does beside its deliveries, as processes on the local stack whose clock is stopped and
- * whose sweeps come only when they are called: wake-ups, repair of gaps, the relay of the outbox, the start of streams.
+ * Tests the background work of the `fifo` function: wake-ups, gap repair, the outbox relay and stream starts. The
+ * functions run as processes on the local stack, with a frozen clock and manually triggered sweeps.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -27,9 +27,9 @@ import {
 
 const PROJECT = 'demo-project';
 const SECOND_MS = 1_000;
-/** As Pub/Sub names the subscription in a push. */
+/** The subscription's name as it appears in a push. */
 const SOURCE = `projects/${PROJECT}/subscriptions/fifo-in-sub`;
-/** `late` has come later than its publishers, whose collections have a prefix of their own. */
+/** `late` is deployed after its publishers, whose collections have their own prefix. */
 const FUNCTIONS = {
   fifo: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s' },
   late: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s', ORDER_START: 'counter', COLLECTION_PREFIX: 'shop' },
@@ -141,7 +141,7 @@ async function rest<Answer>(path: string, body: object): Promise<Answer> {
 
 type Pulled = Readonly<{ ackId: string; message: { data?: string; attributes?: Record<string, string> } }>;
 
-/** Sends, and moves the clock: when this resolves what was pushed is answered. */
+/** Publishes the messages and advances the clock. Resolves after the function has responded to the pushes. */
 async function publish(
   name: Name,
   sequenceKey: string,
@@ -173,19 +173,21 @@ async function post(name: Name, path: string, body = '', headers: Record<string,
   return { status: response.status, answer: (await response.json()) as Record<string, unknown> };
 }
 
-/** Until a stream of `fifo` is stored as waiting for a number: on a busy machine that is a little later than its push. */
+/**
+ * Waits until a `fifo` stream is stored as waiting for a sequence number. On a busy machine, that lags behind the push.
+ */
 async function waiting(key: string): Promise<number> {
   const streams = firestore.collectionGroup('pubsub-guarantees-order-streams').where('key', '==', key);
   const isWaiting = async () =>
     (await streams.get()).docs.some((found) => found.get('waitingSince') !== null);
   await until(isWaiting, `${key} waits`);
-  // The function counts real time since its last read, so its stamp may be ahead of the frozen clock.
+  // The function adds the real time since its last read, so its timestamp may be ahead of the frozen clock.
   const stamp: string = (await streams.get()).docs[0]?.get('waitingSince');
   return Date.parse(stamp.slice(stamp.indexOf(' ') + 1));
 }
 
 type Swept = Readonly<Record<'order' | 'outbox', Readonly<Record<string, number>>>>;
-/** A whole one: on a busy machine a sweep may use up its time, and the next one goes on behind it. The figures are sums. */
+/** Repeats the sweep until it is complete, and sums the counts. On a busy machine, one sweep may run out of time. */
 async function sweep(name: Name): Promise<Swept> {
   const sums: Record<keyof Swept, Record<string, number>> = { order: {}, outbox: {} };
   await until(async () => {
@@ -203,7 +205,7 @@ async function sweep(name: Name): Promise<Swept> {
   return sums;
 }
 
-/** A message for each text, each in a transaction of its own; the process that commits publishes nothing. */
+/** Commits each text as an outbox message in its own transaction, without publishing it. */
 async function commit(
   store: ReturnType<typeof firestoreOutbox>,
   sequenceKey: string,
@@ -226,16 +228,15 @@ async function commit(
   }
 }
 
-test('a next message that failed is tried again by a wake-up, with no sweep, and what waited for it follows', async () => {
+test('a wake-up retries a failed message without a sweep, and the held messages follow', async () => {
   const rule = { service: 'pubsub', method: 'Publish', resource: '*/fifo-out', times: 2 };
   stack.faults.set({ rules: [{ ...rule, action: { type: 'fail', code: 'PERMISSION_DENIED' } }] });
   await publish('fifo', 'woken', [1, 2, 3]);
   assert.deepEqual(await arrived('fifo-out'), []);
   const { tasks } = stack.state() as unknown as { tasks: { pending: number } };
   assert.equal(tasks.pending, 1, 'one task, however often it was asked for');
-  // A permission is not granted within a second: pauses of ten, each rounded up to a second of the clock. A process
-  // works out what time it is at the store from its last read, so what it takes in real time, on a busy machine, comes
-  // on top.
+  // PERMISSION_DENIED has a backoff of ten seconds, rounded up to a whole second. The function estimates the store's
+  // time from its last read, so real time on a busy machine adds to the wait.
   const out: string[] = [];
   for (let seconds = 0; seconds < 60 && out.length < 3; seconds += 1) {
     await stack.clock.advance(SECOND_MS);
@@ -245,7 +246,7 @@ test('a next message that failed is tried again by a wake-up, with no sweep, and
   stack.faults.clear();
 });
 
-test('a wake-up that names no stream is refused with a reason, and not for ever', async () => {
+test('an invalid wake-up gets a 4xx with a reason, and 200 on its last attempt', async () => {
   const known = (key: string, consumer = 'fifo') => JSON.stringify({ v: 2, consumer, source: SOURCE, key });
   await publish('fifo', 'known', [1]);
   await arrived('fifo-out');
@@ -269,7 +270,7 @@ test('a wake-up that names no stream is refused with a reason, and not for ever'
   assert.match(lines.join(''), /"event":"wake_refused"/);
 });
 
-test('with the store down a wake-up is called again, and nothing is lost', async () => {
+test('a wake-up returns 409 while the store is down, so that its task is retried', async () => {
   await publish('fifo', 'down', [1]);
   await arrived('fifo-out');
   stack.faults.set({
@@ -284,7 +285,7 @@ test('with the store down a wake-up is called again, and nothing is lost', async
   assert.equal(status, 409);
 });
 
-test('a row that a killed publisher left behind is published by the sweep, and comes out in order', async () => {
+test('the sweep publishes the outbox rows of a killed publisher in order', async () => {
   const script = `
     import { Firestore } from '@google-cloud/firestore';
     import { outbox } from 'pubsub-guarantees/outbox';
@@ -313,10 +314,10 @@ test('a row that a killed publisher left behind is published by the sweep, and c
   assert.equal((await sweep('fifo')).outbox['due'], 0);
 });
 
-test('a number that was lost on the way is published again from its row, and the stream goes on', async () => {
+test('the sweep repairs a gap by republishing the lost message from its outbox row', async () => {
   const store = firestoreOutbox(firestore);
   await commit(store, 'order-8', 'fifo-in', ['first', 'second', 'third']);
-  // What was published is marked as sent, and the second of them never arrives.
+  // All three rows are marked as sent, but the second message never arrives.
   const publisher: Publisher = {
     async publish({ data, attributes }) {
       const bytes = Buffer.from(data);
@@ -338,10 +339,10 @@ test('a number that was lost on the way is published again from its row, and the
   assert.deepEqual(await arrived('fifo-out'), ['second', 'third']);
 });
 
-test('a consumer that comes later begins at its publishers’ counter: nothing of its backlog is skipped', async () => {
+test('with ORDER_START=counter, a new consumer joins an old stream without skipping its backlog', async () => {
   const counters = firestoreCounters(firestore, { collection: 'shop-counters' });
   await counters.take('old', { id: 'before', count: 200_000, epoch: 'e' });
-  // Of what was numbered before, three are in the backlog, and not in order.
+  // Three of the existing sequence numbers are in the backlog, out of order.
   await publish('late', 'old', [200_000, 199_998, 199_999]);
   await sweep('late');
   assert.deepEqual(await arrived('late-out'), []);
@@ -353,7 +354,7 @@ test('a consumer that comes later begins at its publishers’ counter: nothing o
   assert.deepEqual(await arrived('dead-letters'), ['old 199997'], 'later than its time, and visible');
 });
 
-test('a stream that is as new as its consumer begins at once, from the outbox under the function’s prefix', async () => {
+test('with ORDER_START=counter, a new stream starts immediately from the prefixed outbox', async () => {
   const names = { rows: 'shop-outbox-rows', streams: 'shop-outbox-streams', counters: 'shop-counters' };
   const payloads = firestorePayloads(firestore, { collection: 'shop-payload' });
   const large = 'x'.repeat(1_200_000);
@@ -364,8 +365,8 @@ test('a stream that is as new as its consumer begins at once, from the outbox un
   assert.deepEqual(lengths, ['one'.length, large.length, 'three'.length]);
 });
 
-test('P18: a process that is ended in the middle of a batch counts what has run, and its stream is free at once', async () => {
-  // The clock is stopped: a lease would last for ever. The first publish goes out, the second is kept back.
+test('P18: on SIGTERM during a batch, fifo saves its progress and releases the stream', async () => {
+  // The clock is frozen, so a lease would never expire. The first publish succeeds and the second is delayed.
   const rule = { service: 'pubsub', method: 'Publish', resource: '*/ending-out', nth: 2, times: 1 };
   stack.faults.set({ rules: [{ ...rule, action: { type: 'delay', ms: 4 * SECOND_MS } }] });
   // Another ordering key puts 2 and 3 into a second request.

@@ -8,7 +8,7 @@ const swept = (due: number): Swept => ({ due, done: 0, failed: 0, isWhole: true 
 
 const CONFIG = { consumer: 'c', timeout: '60s' } as const;
 
-test('all sweeps run, for the function’s own consumer, and each answers under its name', async () => {
+test("runSweeps runs every sweep for the function's consumer and returns the results by name", async () => {
   const clock = virtualClock();
   const consumers: string[] = [];
   const sweep = async ({ consumer }: { consumer: string }): Promise<Swept> => {
@@ -21,7 +21,7 @@ test('all sweeps run, for the function’s own consumer, and each answers under 
   assert.equal(clock.pending(), 0);
 });
 
-test('a sweep that fails keeps no other from its work, and its error is the answer', async () => {
+test("runSweeps rejects with a sweep's error after the other sweeps have finished", async () => {
   const clock = virtualClock();
   let done = false;
   const failing = (): Promise<Swept> => Promise.reject(new Error('the store is down'));
@@ -35,7 +35,7 @@ test('a sweep that fails keeps no other from its work, and its error is the answ
   assert.equal(done, true);
 });
 
-test('the signal of a sweep aborts when the time of a delivery is over', async () => {
+test("a sweep's signal aborts at the handler timeout", async () => {
   const clock = virtualClock();
   const waits = ({ signal, deadline }: { signal: AbortSignal; deadline: number }): Promise<Swept> =>
     new Promise((resolve) => signal.addEventListener('abort', () => resolve(swept(deadline))));

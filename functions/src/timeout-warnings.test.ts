@@ -30,7 +30,7 @@ function setUp(
   return { asked, lines, deliver, codes };
 }
 
-test('the first delivery asks nothing; the next one asks what is configured, and each window that does not fit is one line', async () => {
+test('the second delivery reads the configured subscription and logs each conflict once', async () => {
   const short = { ackDeadlineMs: 10_000, messageRetentionMs: 31 * 86_400_000 };
   const { asked, lines, codes, deliver } = setUp({ SOURCE_SUBSCRIPTION: 'orders' }, async () => short);
   await deliver();
@@ -45,7 +45,7 @@ test('the first delivery asks nothing; the next one asks what is configured, and
   assert.equal(lines[0]?.['event'], 'windows_do_not_fit');
 });
 
-test('otherwise a delivery names it, and does not wait for the answer', async () => {
+test("without SOURCE_SUBSCRIPTION, the delivery's subscription is read in the background", async () => {
   const { asked, deliver } = setUp({}, () => new Promise(() => {}));
   assert.deepEqual(await Promise.all([deliver(), deliver()]), [ack(), ack()]);
   assert.deepEqual(asked, []);
@@ -53,7 +53,7 @@ test('otherwise a delivery names it, and does not wait for the answer', async ()
   assert.deepEqual(asked, ['projects/p/subscriptions/delivered']);
 });
 
-test('a delivery that fails warms the process as well', async () => {
+test('a failed delivery also counts as the first delivery', async () => {
   const { asked, deliver } = setUp(
     {},
     async () => ({}),
@@ -65,7 +65,7 @@ test('a delivery that fails warms the process as well', async () => {
   assert.equal(asked.length, 1);
 });
 
-test('a question without an answer is asked again by later deliveries, and its answer is what counts', async () => {
+test('a later delivery retries a subscription read that returned nothing', async () => {
   const answers = [undefined, { messageRetentionMs: 600_000 }];
   const { asked, codes, deliver } = setUp({ DEDUP_RETENTION: '1h' }, async () => answers.shift());
   for (let count = 0; count < 5; count += 1) {
@@ -76,7 +76,7 @@ test('a question without an answer is asked again by later deliveries, and its a
   assert.deepEqual(codes(), []);
 });
 
-test('what may not be read is not judged; the environment is all the same', async () => {
+test("after three failed subscription reads, only the function's own settings are checked", async () => {
   const times = { FUNCTION_TIMEOUT: '61s', DEDUP_RETENTION: '1h' };
   const { asked, codes, deliver } = setUp({ SOURCE_SUBSCRIPTION: 'orders', ...times });
   for (let count = 0; count < 6; count += 1) {
@@ -87,7 +87,7 @@ test('what may not be read is not judged; the environment is all the same', asyn
   assert.deepEqual(codes(), ['RETENTION_TOO_SHORT']);
 });
 
-test('B44: the eviction policy is judged when Redis answers, however late', async () => {
+test('B44: the eviction policy is checked when Redis responds, however late', async () => {
   let answer = (_policy: string): void => {};
   const policy = new Promise<string>((resolve) => (answer = resolve));
   const { codes } = setUp({ SOURCE_SUBSCRIPTION: 'orders' }, undefined, policy);
@@ -98,7 +98,7 @@ test('B44: the eviction policy is judged when Redis answers, however late', asyn
   assert.deepEqual(codes(), ['RECORDS_EVICTED']);
 });
 
-test('a question that fails is one line and changes no delivery', async () => {
+test('a subscription read that rejects logs one warning and affects no delivery', async () => {
   const { lines, deliver } = setUp({}, () => Promise.reject(new Error('no such client')));
   await deliver();
   assert.deepEqual(await deliver(), ack());
@@ -109,7 +109,7 @@ test('a question that fails is one line and changes no delivery', async () => {
   assert.equal(lines.length, 1);
 });
 
-test('the function asks for nothing and logs nothing where the check is off', async () => {
+test('CHECK_WINDOWS=off reads nothing and logs nothing', async () => {
   const off = { SOURCE_SUBSCRIPTION: 'orders', CHECK_WINDOWS: 'off' };
   const { asked, lines, deliver } = setUp(off, undefined, Promise.resolve('allkeys-lru'));
   await deliver();
@@ -123,7 +123,7 @@ const start = (environment: Record<string, string>, subscription?: SubscriptionW
     subscriptionWindows: async () => subscription,
   });
 
-test('enforce refuses the start where a window is known not to fit, and only enforce does', async () => {
+test('only CHECK_WINDOWS=enforce prevents startup if there is a known conflict', async () => {
   const month = { messageRetentionMs: 31 * 86_400_000 };
   await assert.rejects(
     start({ CHECK_WINDOWS: 'enforce' }, month),
@@ -137,5 +137,5 @@ test('enforce refuses the start where a window is known not to fit, and only enf
   await start({}, month);
 });
 
-test('enforce assumes no retention of a subscription that cannot be read', () =>
+test('CHECK_WINDOWS=enforce assumes no retention for a subscription that it cannot read', () =>
   start({ CHECK_WINDOWS: 'enforce', DEDUP_RETENTION: '1h' }));

@@ -9,7 +9,7 @@ import { PubSub } from '@google-cloud/pubsub';
 import { freePort, startFirestore, startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
 
 const PACKAGE = fileURLToPath(new URL('..', import.meta.url));
-/** What a deployment preloads to have traces: an SDK with a context manager. */
+/** A deployment preloads an OpenTelemetry SDK with a context manager to enable tracing. */
 const SDK_FILE = new URL('../../tests/src/telemetry/sdk.ts', import.meta.url).href;
 const PRELOAD = `data:text/javascript,import { registerSdk } from "${SDK_FILE}"; registerSdk();`;
 const framework = createRequire(import.meta.url).resolve('@google-cloud/functions-framework');
@@ -18,7 +18,9 @@ const TRACE = 'a'.repeat(32);
 const SPAN = 'b'.repeat(16);
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The function `dedup` as a deployed instance starts it, on the local servers; answers with what it forwards. */
+/**
+ * Starts the `dedup` function on the emulators as the platform would. `push` resolves with the forwarded attributes.
+ */
 async function start(t: TestContext, flags: readonly string[]) {
   const clock = systemClock();
   const [pubsub, firestore, port] = await Promise.all([
@@ -90,7 +92,7 @@ async function start(t: TestContext, flags: readonly string[]) {
   return { push, lines };
 }
 
-test('a deployed function with an SDK keeps the publisher’s trace and names it in its log', async (t) => {
+test("with an OpenTelemetry SDK, a function continues the publisher's trace and logs its ID", async (t) => {
   const { push, lines } = await start(t, ['--import', PRELOAD]);
   const { traceparent = '', ...others } = await push({ googclient_traceparent: `00-${TRACE}-${SPAN}-01` });
   assert.match(traceparent, new RegExp(`^00-${TRACE}-[0-9a-f]{16}-01$`));
@@ -102,7 +104,7 @@ test('a deployed function with an SDK keeps the publisher’s trace and names it
   assert.deepEqual(done['logging.googleapis.com/labels'], { consumer: 'dedup', function: 'dedup' });
 });
 
-test('a deployed function without an SDK passes the publisher’s trace on unchanged', async (t) => {
+test("without an OpenTelemetry SDK, a function forwards the publisher's traceparent unchanged", async (t) => {
   const { push, lines } = await start(t, []);
   const { traceparent } = await push({ googclient_traceparent: `00-${TRACE}-${SPAN}-01` });
   assert.equal(traceparent, `00-${TRACE}-${SPAN}-01`);

@@ -36,7 +36,7 @@ const variables = rowsOf('Variable');
 const DEPRECATED = ['COLD_START', 'ORDER_GAP', 'ORDER_POISON'];
 const SET_BY_PLATFORM = ['K_SERVICE', 'GAE_ENV', 'GAE_SERVICE', 'GAE_MEMORY_MB'];
 
-test('the page lists exactly the variables that the functions and the republisher read', () => {
+test('docs/variables.md lists exactly the variables that the functions and the republisher read', () => {
   const source = sourceOf(
     '{functions,appengine}/src/**/*.ts',
     'shared/src/environment/index.ts',
@@ -46,7 +46,7 @@ test('the page lists exactly the variables that the functions and the republishe
     /(?:environment,\s*(?:project,\s*)?|environment\[|process\.env\[|variable(?: =|:) )'([A-Z]\w+)'/g;
   const used = new Set(matches(source, reads));
   assert.ok(used.size > 35, `Found only ${used.size} variables in the source.`);
-  // The dead-letters function has a single variable, which a sentence describes.
+  // The dead-letters function has a single variable, which is documented in prose instead of a table.
   const documented = new Set([...variables.keys(), ...matches(page, /from `(DESK_DESCRIPTION)`/g)]);
   assert.deepEqual(used.difference(new Set([...documented, ...DEPRECATED, ...SET_BY_PLATFORM])), new Set());
   assert.deepEqual(documented.difference(new Set(matches(source, /'([A-Z]\w+)'/g))), new Set());
@@ -81,7 +81,7 @@ test('setting a function variable to its documented default changes nothing', ()
   assert.ok(checked > 30, `Checked only ${checked} defaults.`);
 });
 
-test('the page names every variable that has a startup limit', () => {
+test('docs/variables.md names every variable that has a startup limit', () => {
   const [, section = ''] = /## Limits checked at startup\n([^]*?)\n## /.exec(page) ?? [];
   const limited = RELATIONS.flatMap(({ small, large }) => [small, large]).filter((name) =>
     /^[A-Z_]+$/.test(name),
@@ -90,7 +90,7 @@ test('the page names every variable that has a startup limit', () => {
   assert.deepEqual(new Set(limited).difference(new Set(matches(section, /`(\w+)`/g))), new Set());
 });
 
-test('the page lists exactly the codes of conflicting timeouts', () => {
+test('docs/variables.md lists exactly the codes for conflicting timeouts', () => {
   const codes = new Set(
     matches(sourceOf('shared/src/**/timeout-{conflicts,check}.ts'), /code: '([A-Z_]+)'/g),
   );

@@ -10,12 +10,12 @@ const ALL = {
   WAKE_SERVICE_ACCOUNT: 'push@p.iam.gserviceaccount.com',
 };
 
-test('nothing is woken unless there is a queue for it', () => {
+test('wake-ups are off unless WAKE_QUEUE is set', () => {
   assert.equal(wakeConfig({}, 'p', true), undefined);
   assert.equal(wakeConfig({ WAKE_QUEUE: '' }, 'p', false), undefined);
 });
 
-test('a queue, this function’s address and an account make wake-ups', () => {
+test("wakeConfig reads the queue, the function's URL and the service account", () => {
   assert.deepEqual(wakeConfig(ALL, 'p', true), {
     queue: 'projects/p/locations/us-central1/queues/wake',
     url: 'https://fifo-123.us-central1.run.app',
@@ -25,7 +25,7 @@ test('a queue, this function’s address and an account make wake-ups', () => {
   assert.equal(wakeConfig(local, 'p', true)?.url, 'http://127.0.0.1:8/');
 });
 
-test('what is missing, wrong or without effect is refused by its name', () => {
+test('wakeConfig rejects a missing, invalid or ineffective variable and names it', () => {
   const { WAKE_QUEUE: _, ...withoutQueue } = ALL;
   const wrong: [object, boolean, RegExp][] = [
     [withoutQueue, true, /^WAKE_URL is "https.*\. Expected: no value, unless WAKE_QUEUE is set/],
@@ -47,7 +47,7 @@ test('what is missing, wrong or without effect is refused by its name', () => {
   }
 });
 
-test('the outbox is off unless it is turned on, and the counters have no scope', () => {
+test('the outbox is off by default, and its other variables are rejected while they have no effect', () => {
   assert.deepEqual(outboxConfig({}, false), { isOn: false });
   assert.deepEqual(outboxConfig({ OUTBOX: 'on', COUNTER_SCOPE: 'orders' }, false), {
     isOn: true,

@@ -9,17 +9,17 @@ import { build, type Plugin } from 'esbuild';
 import { packageOf, sourceOf, type Workspaces } from './workspaces.ts';
 
 export type Bundle = Readonly<{
-  /** By path in the deployed folder. */
+  /** The output files, keyed by their path in the deployed folder. */
   files: ReadonlyMap<string, Uint8Array>;
-  /** Names of the packages that it imports, sorted. */
+  /** The sorted names of the packages that the bundle imports. */
   packages: readonly string[];
-  /** The source files that it imports, directly or not, relative to the repository. */
+  /** All source files in the bundle, relative to the repository. */
   sources: readonly string[];
 }>;
 
 /**
- * `entry`, and what `without` leaves out, are relative to `root`, an absolute path. One entry point becomes `main.js`.
- * Named entry points share their chunks, which are written beside them. Rejects with esbuild's own errors.
+ * `entry` and the files in `without` are relative to `root`, an absolute path. A single entry point becomes `main.js`.
+ * Named entry points share their chunks, which are written to the same folder. Rejects with esbuild's errors.
  */
 export async function bundle(
   root: string,
@@ -38,7 +38,7 @@ export async function bundle(
     splitting: true,
     format: 'esm',
     platform: 'node',
-    // The oldest runtime that is deployed to.
+    // The oldest supported runtime.
     target: 'node22',
     chunkNames: `${typeof entry === 'string' ? 'chunks/' : ''}[name]-[hash]`,
     legalComments: 'none',

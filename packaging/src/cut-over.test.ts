@@ -1,7 +1,7 @@
 /**
- * Putting a function between a topic and its subscription without a double effect (docs/deploy.md), on the local
- * stack: the new subscription is set to the old one's snapshot, so that it has what the old one has not acknowledged,
- * and nothing that it has.
+ * Tests the procedure in docs/deploy.md for inserting a function between a topic and its subscription without handling
+ * a message twice. The new subscription seeks to the old subscription's snapshot, so it gets exactly the unacknowledged
+ * messages.
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
@@ -19,7 +19,7 @@ async function localClient(t: TestContext): Promise<PubSub> {
   return client;
 }
 
-/** Handles `count` messages and closes: what the subscriber has by then is acknowledged. */
+/** Handles and acknowledges `count` messages, and then closes the subscription. */
 async function handled(subscription: Subscription, count: number): Promise<readonly string[]> {
   const done: string[] = [];
   const acked: Promise<unknown>[] = [];
@@ -36,7 +36,7 @@ async function handled(subscription: Subscription, count: number): Promise<reado
   return done;
 }
 
-test('what the old subscription has handled does not come through the new one, and what it has not comes once', async (t) => {
+test("after a seek to the old subscription's snapshot, each message is handled exactly once", async (t) => {
   const client = await localClient(t);
   const [topic] = await client.createTopic('orders');
   const flow = { flowControl: { maxMessages: 1, allowExcessMessages: false } };
@@ -46,13 +46,13 @@ test('what the old subscription has handled does not come through the new one, a
   };
 
   await publish('1', '2');
-  // 1. The function's subscription, as a pull subscription: both hold what comes from now on.
+  // 1. Create the function's subscription, here as a pull subscription. Both subscriptions receive new messages.
   await topic.createSubscription('orders-once-push');
   await publish('3', '4', '5');
   const before = await handled(client.subscription('worker', flow), 3);
-  // 2. The worker is stopped: it has handled some of what both hold.
+  // 2. Snapshot the stopped worker's subscription. The worker has handled some of the messages that both received.
   const [snapshot] = await client.subscription('worker').createSnapshot('cut-over');
-  // 3. The new one is set to the old one's snapshot.
+  // 3. Seek the new subscription to the snapshot.
   await client.subscription('orders-once-push').seek(snapshot.name);
   await publish('6');
   const after = await handled(client.subscription('orders-once-push', flow), 3);
@@ -60,7 +60,7 @@ test('what the old subscription has handled does not come through the new one, a
   assert.deepEqual([...before, ...after].toSorted(), ['1', '2', '3', '4', '5', '6']);
 });
 
-test('without the snapshot some would be handled twice, and some not at all', async (t) => {
+test('without a snapshot, a message that both subscriptions received is handled twice', async (t) => {
   const client = await localClient(t);
   const [topic] = await client.createTopic('orders');
   const flow = { flowControl: { maxMessages: 1, allowExcessMessages: false } };
@@ -73,7 +73,7 @@ test('without the snapshot some would be handled twice, and some not at all', as
   assert.deepEqual([...before, ...after].toSorted(), ['1', '2', '2']);
 });
 
-test('a subscription that is made again with another filter gets its backlog, and what came meanwhile, from a snapshot', async (t) => {
+test('a subscription that is recreated with a filter recovers its backlog from a snapshot', async (t) => {
   const client = await localClient(t);
   const [topic] = await client.createTopic('orders');
   const [old] = await topic.createSubscription('orders-once-push');

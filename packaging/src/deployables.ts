@@ -35,7 +35,7 @@ automatic_scaling:
 export type Deployable = Readonly<{
   /** The name of the folder, the archive and the generated package. */
   name: string;
-  /** The workspace that is packed, a folder under the root. */
+  /** The workspace to pack, as a folder under the repository root. */
   workspace: string;
   /**
    * The entry point, relative to the workspace. It becomes `main.js`, which `index.js` loads after checking the Node
@@ -69,7 +69,7 @@ export const DEPLOYABLES: readonly Deployable[] = [
       ...MONGODB,
     },
     engines: ENGINES,
-    // Which function it serves is FUNCTION_TARGET, that the platform sets from the entry point.
+    // FUNCTION_TARGET selects the function. The platform sets it from the entry point.
     start: 'functions-framework',
     files: { '.gcloudignore': GCLOUD_IGNORE },
   },

@@ -9,7 +9,7 @@ import { started } from './started.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 
-test('the packed desk starts with its assets, serves no page without an identity, and ends on SIGTERM', async (t) => {
+test('packaged Desk starts, rejects unauthenticated requests and exits on SIGTERM', async (t) => {
   await mkdir(join(ROOT, 'packaging/dist'), { recursive: true });
   const out = await mkdtemp(join(ROOT, 'packaging/dist/desk-'));
   t.after(() => rm(out, { recursive: true, force: true }));

@@ -10,7 +10,7 @@ export type Gate = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** Starts a closed gate in front of `behind`, a `host:port`. */
+/** Starts a closed proxy that forwards to `behind`, a `host:port`. */
 export async function gate(behind: string): Promise<Gate> {
   const [host = '', port = ''] = behind.split(':');
   const sockets = new Set<Socket>();

@@ -12,7 +12,7 @@ for (const deployable of [...DEPLOYABLES, DESK]) {
   const files = deployedFiles(ROOT, deployable);
   const text = async (path: string): Promise<string> => Buffer.from((await files).get(path) ?? '').toString();
 
-  test(`${name}: the manifest has exact versions of what the bundle imports, and nothing runs in the builder`, async () => {
+  test(`${name}: package.json pins exactly the imported packages and has no build script`, async () => {
     const manifest = JSON.parse(await text('package.json'));
     assert.equal(manifest.main, 'index.js');
     assert.equal(manifest.type, 'module');
@@ -37,7 +37,7 @@ for (const deployable of [...DEPLOYABLES, DESK]) {
       assert.match(String(version), /^\d+\.\d+\.\d+$/);
   });
 
-  test(`${name}: the lock file is that of the manifest, names no registry and holds no development package`, async () => {
+  test(`${name}: the lock file matches package.json and has no registry URLs or dev packages`, async () => {
     const lock = JSON.parse(await text('package-lock.json'));
     const manifest = JSON.parse(await text('package.json'));
     assert.deepEqual(lock.packages[''].dependencies, manifest.dependencies);
@@ -52,13 +52,13 @@ for (const deployable of [...DEPLOYABLES, DESK]) {
     }
   });
 
-  test(`${name}: what is uploaded leaves node_modules out, and nothing that is needed`, async () => {
+  test(`${name}: .gcloudignore excludes node_modules but no required files`, async () => {
     assert.match(await text('.gcloudignore'), /^node_modules\/$/m);
     assert.doesNotMatch(await text('.gcloudignore'), /include|json|yaml|chunks/);
   });
 }
 
-test('App Engine starts the republisher on the port it gives, and never redirects a task', async () => {
+test('app.yaml starts the republisher with node index.js and does not redirect tasks', async () => {
   const republisher = DEPLOYABLES.find(({ name }) => name === 'republisher');
   const yaml = republisher?.files['app.yaml'] ?? '';
   assert.match(yaml, /^runtime: nodejs2[24]$/m);
@@ -67,7 +67,7 @@ test('App Engine starts the republisher on the port it gives, and never redirect
   assert.doesNotMatch(yaml, /secure: always|^env_variables:/m);
 });
 
-test('the client of a database is in a package where it was asked for, and nothing of it elsewhere', async () => {
+test('a package includes a database client only with --postgres or --mongodb', async () => {
   const functions = DEPLOYABLES.find(({ name }) => name === 'functions');
   assert.ok(functions !== undefined);
   const [plain, chosen] = await Promise.all([

@@ -28,7 +28,7 @@ export async function inFlight(
       response.once('error', reject);
     });
   });
-  // It is waited for later.
+  // The caller awaits the response later, so prevent an unhandled rejection until then.
   answer.catch(() => undefined);
   sent.flushHeaders();
   await Promise.race([once(sent, 'continue'), answer]);

@@ -15,7 +15,7 @@ import { started } from './started.ts';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const run = promisify(execFile);
 
-/** What a builder of Google's does with the folder; the reason where there is no registry to install from. */
+/** Installs the dependencies as Google's builders do. Returns a reason to skip the test if no registry is reachable. */
 async function installed(folder: string): Promise<string | undefined> {
   const flags = ['--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
   try {
@@ -29,7 +29,7 @@ async function installed(folder: string): Promise<string | undefined> {
   }
 }
 
-test('the packages install from their lock files alone, start, and serve', async (t) => {
+test('the packages install from their lock files, start and serve requests', async (t) => {
   const out = await mkdtemp(join(tmpdir(), 'packaging-installed-'));
   t.after(() => rm(out, { recursive: true, force: true }));
   const folders = await Promise.all(

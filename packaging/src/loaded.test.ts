@@ -15,7 +15,7 @@ const RECORDED = new URL('./recorded-packages.ts', import.meta.url).href;
 const FIRESTORE = ['@google-cloud/firestore', '@google-cloud/firestore-api'];
 
 let servers: Servers;
-/** Inside the repository, whose node_modules has the locked versions. */
+/** The output folder is inside the repository, so that imports resolve to the locked versions. */
 let out: string;
 let scratch: string;
 
@@ -70,7 +70,7 @@ test('dedup over Redis loads no Firestore and no Cloud Tasks', async (t) => {
     DEDUP_LEASE: '1s',
   });
   t.after(running.close);
-  // Redis is not there, so the delivery is refused; by then everything that it needs is loaded.
+  // Redis is unreachable, so the delivery fails, but only after all of its modules are loaded.
   assert.equal((await running.post('/', push('redis'))).status, 503);
   assertLoaded(
     await running.loaded(),
@@ -90,7 +90,7 @@ test('dedup over Postgres loads no Firestore, no Redis and no Cloud Tasks', asyn
   };
   const running = await run('dedup', env, 'with-postgres');
   t.after(running.close);
-  // Postgres is not there, so the delivery is refused; by then everything that it needs is loaded.
+  // Postgres is unreachable, so the delivery fails, but only after all of its modules are loaded.
   assert.equal((await running.post('/', push('postgres'))).status, 503);
   assertLoaded(
     await running.loaded(),
@@ -113,7 +113,7 @@ test('fifo loads no Redis and no Cloud Tasks', async (t) => {
   assertLoaded(await running.loaded(), FIRESTORE, ['ioredis', '@google-cloud/tasks']);
 });
 
-test('saga runs the definitions that are packed beside it, and loads no Redis', async (t) => {
+test('the saga function runs its packaged definitions and loads no Redis', async (t) => {
   const sagas = join(out, 'functions', DEFINITIONS_FILE);
   const file = join(ROOT, 'examples/src/sagas/definitions.ts');
   await writeFile(sagas, await packDefinitions(file, { forZip: true }));
@@ -121,7 +121,7 @@ test('saga runs the definitions that are packed beside it, and loads no Redis', 
   t.after(running.close);
   const order = JSON.stringify({ id: 'o1', total: 1, to: 'here', dish: 'rice' });
   const body = push(order, { saga: 'food-order', sagaId: 'o1', sagaAction: 'start', sagaVersion: '1' });
-  // It is committed, and its command has no topic here: it stays in the outbox for the relay.
+  // The start event commits. Its command's topic does not exist, so the command stays in the outbox.
   assert.equal((await running.post('/', body)).status, 204);
   assertLoaded(await running.loaded(), FIRESTORE, ['ioredis', '@google-cloud/tasks']);
 });
@@ -142,11 +142,11 @@ test('delay loads Firestore with the first message that has a schedule key, and 
   assertLoaded(await running.loaded(), FIRESTORE, ['ioredis']);
 });
 
-test('the republisher loads no Firestore for a health page and a task that refers to nothing', async (t) => {
+test('the republisher does not load Firestore for a health check or an invalid task', async (t) => {
   const running = await run(undefined);
   t.after(running.close);
   assert.equal(await fetch(`${running.url}/health`).then((response) => response.text()), 'ok');
-  // No task: it goes to the dead letters, which is a publish as any other.
+  // The body is not a valid task, so the republisher publishes it as a dead letter.
   const answer = await running.post('/republish', '{', { 'X-AppEngine-QueueName': 'delay-queue' });
   assert.equal(answer.status, 200);
   assertLoaded(

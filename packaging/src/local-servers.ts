@@ -53,7 +53,7 @@ export async function startServers(): Promise<Servers> {
         });
       }),
     async close() {
-      // First: a client whose server has gone looks for it for a long time.
+      // Close the clients first, because they retry for a long time if their server stops.
       await subscription.close();
       await client.close();
       await Promise.all([tasks.close(), firestore.close(), pubsub.close()]);
@@ -61,7 +61,7 @@ export async function startServers(): Promise<Servers> {
   };
 }
 
-/** The body of a push: a message whose ID and data are `id`. */
+/** Returns a push body for a message whose ID and data are both `id`. */
 export function push(id: string, attributes: Readonly<Record<string, string>> = {}): string {
   const data = Buffer.from(id).toString('base64');
   return JSON.stringify({

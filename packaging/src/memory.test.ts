@@ -1,4 +1,7 @@
-/** A limit on the bytes in flight, in the packed processes: what does not fit is refused at once, and comes again. */
+/**
+ * Tests MAX_BYTES_IN_FLIGHT in the packaged processes. A request that exceeds the limit is rejected immediately and
+ * retried later.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
@@ -13,7 +16,7 @@ import { deployedFiles, writePackage } from './package.ts';
 import { started } from './started.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
-/** Three of the bodies below, of 1.6 MB each, and not four. */
+/** Fits three of the 1.6 MB bodies below, but not four. */
 const LIMIT = 5_500_000;
 
 let servers: Servers;
@@ -32,7 +35,7 @@ after(async () => {
   await servers.close();
 });
 
-/** The status for a body that says no length and never ends. */
+/** Sends a body that has no Content-Length and never ends, and returns the response status. */
 function endless(url: string, headers: Readonly<Record<string, string>>): Promise<number> {
   return new Promise((resolve, reject) => {
     const sent = request(url, { method: 'POST', headers, agent: false });
@@ -52,7 +55,7 @@ const CASES = {
 };
 
 for (const [name, { path, headers }] of Object.entries(CASES)) {
-  test(`${name} refuses what does not fit its memory before it has read it, and takes it later`, async (t) => {
+  test(`${name} rejects a request over MAX_BYTES_IN_FLIGHT unread, and accepts its retry`, async (t) => {
     const held = await gate(servers.env['PUBSUB_EMULATOR_HOST'] ?? '');
     t.after(held.close);
     const running = await started({

@@ -11,7 +11,7 @@ import { unzipSync } from 'fflate';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const COPIED = ['docs/incidents', 'package.json', 'package-lock.json', 'tsconfig.base.json'];
 
-/** What packaging reads, without what it makes; third-party packages are shared. */
+/** Copies the inputs of packaging, without its outputs. node_modules is shared through a symlink. */
 async function copyOf(root: string, to: string): Promise<string> {
   const { workspaces } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
     workspaces: string[];
@@ -34,7 +34,7 @@ async function touched(folder: string): Promise<void> {
   }
 }
 
-/** Hash and path of each archive, as the command prints them. */
+/** Runs the package command and returns its output, which has each archive's hash and path. */
 async function packaged(
   root: string,
   umask: string,
@@ -49,7 +49,7 @@ async function packaged(
   return stdout;
 }
 
-test('the same source gives the same archives: again, elsewhere, with another umask, zone, locale and file times', async (t) => {
+test('the archives are reproducible across folders, umasks, time zones, locales and file times', async (t) => {
   const scratch = await mkdtemp(join(tmpdir(), 'packaging-'));
   t.after(() => rm(scratch, { recursive: true, force: true }));
   const here = await copyOf(ROOT, join(scratch, 'here'));
@@ -76,7 +76,7 @@ test('the same source gives the same archives: again, elsewhere, with another um
     assert.ok(!Buffer.from(content).includes(scratch), `${name} names the place it was made at`);
   }
 
-  // A changed source is another archive, and what is no longer made is not left behind.
+  // A source change produces a different archive, and leaves no stale chunks behind.
   const source = join(here, 'functions/src/main.ts');
   await appendFile(source, "\nconsole.log('changed');\n");
   const env = { TZ: 'UTC', INIT_CWD: join(here, 'examples') };
@@ -86,7 +86,7 @@ test('the same source gives the same archives: again, elsewhere, with another um
   const chunks = await readdir(join(dirname(source), '../../build/functions/chunks'));
   const zipped = Object.keys(unzipSync(await readFile(join(here, 'build/functions.zip'))));
   assert.equal(zipped.filter((name) => name.startsWith('chunks/')).length, chunks.length);
-  // The definitions of sagas are in the functions, for the one that runs them.
+  // With --sagas, the functions archive includes the saga definitions.
   assert.ok(zipped.includes('sagas.js'));
   assert.ok(!Object.keys(zip).includes('sagas.js'));
 });

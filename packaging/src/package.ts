@@ -60,7 +60,7 @@ export async function deployedFiles(
   ]);
 }
 
-/** The lock file was made under the repository's overrides, and is not valid without those of the packed packages. */
+/** Returns the repository's overrides for the packed packages. The lock file is invalid without them. */
 async function overridesOf(root: string, packages: readonly string[]): Promise<object | undefined> {
   const { overrides = {} } = (await readJson(join(root, 'package.json'))) as Readonly<{ overrides?: object }>;
   const used = Object.entries(overrides).filter(([name]) => packages.includes(name));

@@ -10,7 +10,7 @@ const ROOT = { name: 'deployed', version: '1.0.0' };
 const pathsOf = (lock: Lock, ...names: string[]): readonly string[] =>
   Object.keys(prunedLock(lock, ROOT, Object.fromEntries(names.map((name) => [name, '1.0.0']))).packages);
 
-test('keeps what is imported and what that needs, sorted, and nothing else', () => {
+test('prunedLock keeps only the imported packages and their dependencies, sorted', () => {
   const lock = lockOf({
     'node_modules/unrelated': { version: '1.0.0' },
     'node_modules/b': { version: '1.0.0' },
@@ -19,7 +19,7 @@ test('keeps what is imported and what that needs, sorted, and nothing else', () 
   assert.deepEqual(pathsOf(lock, 'a'), ['', 'node_modules/a', 'node_modules/b']);
 });
 
-test('a package that has a version of its own keeps it where it is', () => {
+test('prunedLock keeps a nested version of a package at its path', () => {
   const lock = lockOf({
     'node_modules/a': { version: '1.0.0', dependencies: { b: '^2.0.0', '@s/c': '1' } },
     'node_modules/a/node_modules/b': { version: '2.0.0', dependencies: { d: '1' } },
@@ -37,7 +37,7 @@ test('a package that has a version of its own keeps it where it is', () => {
   ]);
 });
 
-test('says anew what is optional, and drops why a package is there and where it was downloaded', () => {
+test('prunedLock recomputes optional, and drops dev flags and resolved URLs', () => {
   const lock = lockOf({
     'node_modules/a': {
       version: '1.0.0',
@@ -61,7 +61,7 @@ test('says anew what is optional, and drops why a package is there and where it 
   assert.deepEqual(packages['node_modules/needed'], { version: '1.0.0' });
 });
 
-test('takes the peers that a package cannot do without', () => {
+test('prunedLock keeps required peers and drops optional peers', () => {
   const lock = lockOf({
     'node_modules/a': {
       version: '1.0.0',
@@ -74,7 +74,7 @@ test('takes the peers that a package cannot do without', () => {
   assert.deepEqual(pathsOf(lock, 'a'), ['', 'node_modules/a', 'node_modules/must']);
 });
 
-test('refuses what the lock file does not hold, and what is a link in it', () => {
+test('prunedLock rejects missing packages, links and old lock file versions', () => {
   const lock = lockOf({
     'node_modules/a': { version: '1.0.0', dependencies: { gone: '1' } },
     'node_modules/ours': { link: true },

@@ -23,10 +23,10 @@ export type Root = Readonly<{ name: string; version: string }> & Readonly<Record
 type PrunedLock = Root &
   Readonly<{ lockfileVersion: 3; requires: true; packages: Readonly<Record<string, object>> }>;
 
-/** Fields that say why a package is in the lock it was taken from, and where it was downloaded. */
+/** Fields to drop. They record why a package is in the original lock file and where it was downloaded from. */
 const NOT_TAKEN: ReadonlySet<string> = new Set(['dev', 'devOptional', 'optional', 'peer', 'resolved']);
 
-/** The version of a package at the top of the tree. */
+/** Returns the locked version of a top-level package. */
 export function lockedVersion(lock: Lock, name: string): string {
   const entry = lock.packages[`node_modules/${name}`];
   if (entry?.version === undefined || entry.link === true) {
@@ -35,7 +35,7 @@ export function lockedVersion(lock: Lock, name: string): string {
   return entry.version;
 }
 
-/** `root` with its dependencies and all that they need. */
+/** Returns a lock file for `root` with its direct and transitive dependencies. */
 export function prunedLock(
   lock: Lock,
   root: Root,

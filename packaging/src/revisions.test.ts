@@ -1,6 +1,6 @@
 /**
- * Revisions of one function share its records, which a canary, a rollback and a move to another region rely on
- * (docs/upgrades.md). A function under another name does not, even on the same database.
+ * Checks that revisions of one function share its records. Canaries, rollbacks and region moves rely on this
+ * (docs/upgrades.md). A function with a different name has separate records, even in the same database.
  */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -20,10 +20,10 @@ async function deliver({ url }: Started, id: string): Promise<void> {
   assert.ok(ok, id);
 }
 
-test('a message is forwarded once through a canary and its rollback, and again under another name', async (t) => {
+test('a canary and its rollback share claims, but a function with another name does not', async (t) => {
   const servers = await startServers();
   t.after(async () => servers.close());
-  // Inside the repository, whose node_modules has the locked versions.
+  // The output folder is inside the repository, so that imports resolve to the locked versions.
   await mkdir(join(ROOT, 'packaging/dist'), { recursive: true });
   const out = await mkdtemp(join(ROOT, 'packaging/dist/revisions-'));
   t.after(async () => rm(out, { recursive: true }));
@@ -43,7 +43,7 @@ test('a message is forwarded once through a canary and its rollback, and again u
   await canary.signal('SIGTERM');
   for (const id of ids) await deliver(old, id);
   await deliver(await revision('orders-once-2'), 'order-5');
-  // The local server delivers in the order of publishing: one forward too many would take the place of this one.
+  // The emulator delivers in publish order, so an extra forwarded message would displace this last message.
   await deliver(old, 'last');
   assert.deepEqual(await servers.delivered(22), [...ids, 'order-5', 'last'].toSorted());
 });

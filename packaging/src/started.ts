@@ -15,7 +15,7 @@ export type Started = Readonly<{
     body: string,
     headers?: Readonly<Record<string, string>>,
   ): Promise<Readonly<{ status: number; text: string }>>;
-  /** Sends the signal, and resolves with the way that the process exited. */
+  /** Sends the signal, and resolves with the process's exit code and output. */
   signal(name: NodeJS.Signals): Promise<Readonly<{ code: number | null; written: string }>>;
   pid: number;
   close(): Promise<void>;
@@ -26,7 +26,7 @@ export type StartOptions = Readonly<{
   env: Readonly<Record<string, string>>;
   /** The function's entry point. Omit it for the republisher. */
   target?: string;
-  /** Before everything else that Node is given. */
+  /** Options that precede Node's other arguments. */
   nodeOptions?: readonly string[];
 }>;
 
@@ -48,7 +48,7 @@ export async function started({ folder, env, target, nodeOptions = [] }: StartOp
   }
   const close = (): Promise<void> => ended(child);
   const exited = once(child, 'close') as Promise<[code: number | null]>;
-  // A connection of its own: one that was idle on a busy machine might be closed when the test uses it.
+  // Use a new connection, because on a busy machine an idle connection might be closed when the test reuses it.
   const isUp = (): Promise<boolean> =>
     fetch(`${url}/health`, { headers: { connection: 'close' } }).then(
       (response) => response.arrayBuffer().then(() => true),
@@ -79,7 +79,7 @@ export async function started({ folder, env, target, nodeOptions = [] }: StartOp
   };
 }
 
-/** The one that is installed for the folder. */
+/** Returns the path of the Functions Framework that the folder resolves. */
 function frameworkOf(folder: string): string {
   const require = createRequire(join(folder, 'index.js'));
   return join(dirname(require.resolve('@google-cloud/functions-framework')), 'main.js');

@@ -1,6 +1,6 @@
 /**
- * SIGTERM while requests are in flight, as a platform sends it to an instance that it takes away: what can be finished is
- * finished and answered; the process releases the claim or lease of the rest, so that another instance runs it at once.
+ * Tests SIGTERM with requests in flight, as when a platform removes an instance. The process finishes as many requests
+ * as it can. It releases the claims and leases of the rest, so that another instance can run them immediately.
  */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -17,12 +17,15 @@ import { type Started, started } from './started.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const AT_ONCE = 5;
-/** Of a process that has ended in order. One that reaches its own limit of eight seconds, below the platforms' ten, ends with 1. */
+/**
+ * The exit code of an orderly shutdown. A process exits with 1 at its own limit of eight seconds, below the platforms'
+ * ten.
+ */
 const IN_TIME = 0;
 const TOO_LATE = 1;
 
 let servers: Servers;
-/** Inside the repository, whose node_modules has the locked versions. */
+/** The output folder is inside the repository, so that imports resolve to the locked versions. */
 let out: string;
 
 before(async () => {
@@ -41,7 +44,7 @@ after(async () => {
 const PUBSUB = 'PUBSUB_EMULATOR_HOST';
 type Target = 'dedup' | 'delay' | 'fifo' | 'pipeline' | 'republisher';
 
-/** `pubsub`: where its Pub/Sub is, if not where it really is. */
+/** `pubsub` overrides the address of the Pub/Sub emulator. */
 const run = async (target: Target, pubsub?: string, nodeOptions: readonly string[] = []): Promise<Started> =>
   started({
     nodeOptions,
@@ -53,12 +56,12 @@ const run = async (target: Target, pubsub?: string, nodeOptions: readonly string
 let streams = 0;
 type Sent = Readonly<{ path: string; body: string; headers?: Readonly<Record<string, string>> }>;
 
-/** Each of its own key: none waits for another. */
+/** Each delivery has its own key, so that no delivery waits for another. */
 function delivery(target: Target): Sent {
   streams += 1;
   const id = `stopped-${target}-${streams}`;
   if (target === 'republisher') {
-    // No task: it goes to the dead letters, which is a publish as any other.
+    // The body is not a valid task, so the republisher publishes it as a dead letter.
     return { path: '/republish', body: `{${id}`, headers: { 'X-AppEngine-QueueName': 'delay-queue' } };
   }
   const ordered = target === 'fifo' || target === 'pipeline';
@@ -73,10 +76,10 @@ const SLOW_SHUTDOWN = `--import=data:text/javascript,${encodeURIComponent(`
   process.once('SIGTERM', () => (globalThis.setTimeout = (run, ms, ...args) => start(run, ms * 6, ...args)));
 `)}`;
 
-describe('what is in flight when SIGTERM comes', () => {
+describe('requests in flight at SIGTERM', () => {
   const targets: readonly Target[] = ['dedup', 'delay', 'fifo', 'pipeline', 'republisher'];
   for (const target of targets) {
-    test(`is finished and answered: ${target}`, async (t) => {
+    test(`${target} finishes its requests in flight before it exits on SIGTERM`, async (t) => {
       const held: Gate = await gate(servers.env[PUBSUB] ?? '');
       t.after(held.close);
       const process = await run(target, held.address, target === 'republisher' ? [SLOW_SHUTDOWN] : []);
@@ -96,9 +99,9 @@ describe('what is in flight when SIGTERM comes', () => {
   }
 });
 
-describe('what cannot be finished when SIGTERM comes', { concurrency: true }, () => {
+describe('requests that cannot finish after SIGTERM', { concurrency: true }, () => {
   for (const target of ['dedup', 'fifo', 'pipeline'] as const) {
-    test(`is released, and another instance runs it at once: ${target}`, async (t) => {
+    test(`${target} releases unfinished deliveries on SIGTERM, so another instance runs them at once`, async (t) => {
       const held = await gate(servers.env[PUBSUB] ?? '');
       t.after(held.close);
       const first = await run(target, held.address);
@@ -124,8 +127,8 @@ describe('what cannot be finished when SIGTERM comes', { concurrency: true }, ()
   }
 });
 
-describe('a bug outside of any request', () => {
-  /** Runs `bug` in an instance whose one delivery waits for its publish. */
+describe('an error outside of any request', () => {
+  /** Runs `bug` in an instance while a delivery is waiting for its publish. */
   async function during(t: TestContext, bug: string) {
     const held = await gate(servers.env[PUBSUB] ?? '');
     t.after(held.close);
@@ -144,18 +147,18 @@ describe('a bug outside of any request', () => {
     return { answer, ...(await end) };
   }
 
-  test('an unhandled rejection is logged, and ends the instance after the deliveries in flight', async (t) => {
+  test('an unhandled rejection is logged, and the instance exits after its deliveries finish', async (t) => {
     const { answer, code, written } = await during(t, "Promise.reject(new Error('forgotten'))");
     assert.deepEqual([(await answer).status, code], [204, 1]);
     assert.match(written, /"event":"unhandled_rejection".*"stack_trace":"Error: forgotten/);
   });
 
-  test('a rejection with a value that has no text lets the deliveries finish too', async (t) => {
+  test('an unhandled rejection with an unprintable value also lets the deliveries finish', async (t) => {
     const { answer, code } = await during(t, 'Promise.reject(Object.create(null))');
     assert.deepEqual([(await answer).status, code], [204, 1]);
   });
 
-  test('an uncaught exception is logged, and ends the instance without an acknowledgement', async (t) => {
+  test('an uncaught exception is logged, and the instance exits without acknowledging', async (t) => {
     const { answer, code, written } = await during(t, "throw new Error('broken')");
     await assert.rejects(answer);
     assert.notEqual(code, 0);
@@ -163,19 +166,19 @@ describe('a bug outside of any request', () => {
   });
 });
 
-test('a task that cannot be finished when SIGTERM comes is answered, so that its queue sends it again', async (t) => {
+test('the republisher returns 503 for a task that it cannot finish after SIGTERM', async (t) => {
   const held = await gate(servers.env[PUBSUB] ?? '');
   t.after(held.close);
   const process = await run('republisher', held.address);
   t.after(process.close);
   const { path, body, headers } = delivery('republisher');
   const { answer } = await inFlight(`${process.url}${path}`, body, headers);
-  // It waits for its publish, which never ends, until its own limit: no other process ended it.
+  // The publish never finishes, so the process exits by itself at its shutdown limit.
   assert.equal((await process.signal('SIGTERM')).code, TOO_LATE);
   assert.equal((await answer).status, 503);
 });
 
-test('a process without requests ends at once', async (t) => {
+test('an idle process exits cleanly on SIGTERM', async (t) => {
   for (const target of ['dedup', 'republisher'] as const) {
     const process = await run(target);
     t.after(process.close);
@@ -183,7 +186,7 @@ test('a process without requests ends at once', async (t) => {
   }
 });
 
-test('an idle connection that is kept alive holds nothing up', async (t) => {
+test('an idle keep-alive connection does not delay the shutdown', async (t) => {
   const process = await run('dedup');
   t.after(process.close);
   const { path, body } = delivery('dedup');

@@ -1,4 +1,4 @@
-/** What comes with a package: its bill of materials, a Node version check, and support for `COLD_START`. */
+/** Tests each package's bill of materials (SBOM), its Node version check and its support for `COLD_START`. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -42,7 +42,7 @@ type Bom = Readonly<{
 }>;
 
 for (const { name } of DEPLOYABLES) {
-  test(`${name}: the list names every package of the lock file, with its hash, and every edge between them`, async () => {
+  test(`${name}: the SBOM lists every locked package with its hash and dependencies`, async () => {
     const { folder, sbom, sha256 } = packed.get(name)!;
     const bom = JSON.parse(await readFile(sbom, 'utf8')) as Bom;
     const lock = JSON.parse(await readFile(join(folder, 'package-lock.json'), 'utf8')) as {
@@ -60,7 +60,7 @@ for (const { name } of DEPLOYABLES) {
     assert.equal(reached.size > 0.9 * bom.components.length, true);
   });
 
-  test(`${name}: the same package gives the same list`, async () => {
+  test(`${name}: the SBOM is reproducible`, async () => {
     const { sbom } = packed.get(name)!;
     const before = await readFile(sbom);
     const deployable = DEPLOYABLES.find((one) => one.name === name)!;
@@ -68,7 +68,7 @@ for (const { name } of DEPLOYABLES) {
     assert.deepEqual(await readFile(sbom), before);
   });
 
-  test(`${name}: an old Node is refused in one line`, async () => {
+  test(`${name}: an unsupported Node version fails with a one-line error`, async () => {
     const { folder } = packed.get(name)!;
     const old = `data:text/javascript,Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.19.0' } })`;
     await assert.rejects(

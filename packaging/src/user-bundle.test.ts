@@ -59,7 +59,7 @@ async function main() {
 void main();
 `;
 
-test('a bundle loads every entry point, and runs a subscriber with once and later', async (t) => {
+test("a user's bundle loads every entry point and runs a subscriber with deduplication and delays", async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'user-bundle-'));
   t.after(() => rm(folder, { recursive: true }));
   await writeFile(
@@ -72,7 +72,7 @@ test('a bundle loads every entry point, and runs a subscriber with once and late
     outfile: join(folder, 'main.cjs'),
     bundle: true,
     platform: 'node',
-    // `source` stands in for a build. `module` is esbuild's default.
+    // The `source` condition makes a build unnecessary. `module` is esbuild's default.
     conditions: ['source', 'module'],
     logLevel: 'silent',
   });

@@ -17,7 +17,7 @@ type Manifest = Readonly<{
 
 export type Workspace = Readonly<{ folder: string; manifest: Manifest }>;
 
-/** By package name. */
+/** The workspaces, keyed by package name. */
 export type Workspaces = ReadonlyMap<string, Workspace>;
 
 export async function readWorkspaces(root: string): Promise<Workspaces> {

@@ -1,4 +1,4 @@
-/** One exploration per stage. `charge`, `ship` and `remind` are the example handlers in ../handlers.ts. */
+/** Runs `explore` once for each stage. `charge`, `ship` and `remind` are the example handlers in ../handlers.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ack, outgoing } from 'pubsub-guarantees';
@@ -10,7 +10,7 @@ import { type Card, charge, keyOf, type Reminders, remind, ship, type Tracking }
 import { roles } from '../jobs/roles.ts';
 import { foodOrder } from '../sagas/food-order.ts';
 
-test('pull', async () => {
+test('explore passes a pull handler that acks after an idempotent charge', async () => {
   // #region pull
   await explore({
     stage: 'pull',
@@ -26,7 +26,7 @@ test('pull', async () => {
   // #endregion
 });
 
-test('once: the example', async () => {
+test('the deduplication example charges once for a duplicate payment under every fault', async () => {
   // #region once
   const payment = { data: '19.90 EUR', dedupId: 'payment-42' };
   await explore({
@@ -39,7 +39,7 @@ test('once: the example', async () => {
   // #endregion
 });
 
-test('inbox', async () => {
+test('an inbox handler decrements the stock once per order under every fault', async () => {
   // #region inbox
   await explore({
     stage: 'inbox',
@@ -56,7 +56,7 @@ test('inbox', async () => {
   // #endregion
 });
 
-test('in order: the example', async () => {
+test('the ordering example records shuffled messages in sequence under every fault', async () => {
   // #region inOrder
   await explore({
     stage: 'inOrder',
@@ -70,7 +70,7 @@ test('in order: the example', async () => {
   // #endregion
 });
 
-test('later: the example', async () => {
+test('the delay example sends its reminder once under every fault', async () => {
   // #region later
   await explore({
     stage: 'later',
@@ -82,7 +82,7 @@ test('later: the example', async () => {
   // #endregion
 });
 
-test('pipeline: a reminder that is moved, as in the example of schedules', async () => {
+test('a pipeline delivers only the replacement of a moved reminder under every fault', async () => {
   // #region pipeline
   await explore({
     stage: 'pipeline',
@@ -99,7 +99,7 @@ test('pipeline: a reminder that is moved, as in the example of schedules', async
   // #endregion
 });
 
-test('outbox', async () => {
+test('an outbox handler stores its order and publishes its event under every fault', async () => {
   // #region outbox
   await explore({
     stage: 'outbox',
@@ -119,7 +119,7 @@ test('outbox', async () => {
   // #endregion
 });
 
-test('jobs', async () => {
+test('a job handler charges once under every fault', async () => {
   // #region jobs
   await explore({
     stage: 'jobs',
@@ -140,7 +140,7 @@ test('jobs', async () => {
   // #endregion
 });
 
-/** The five statements of the example over documents: a table is the list of the values that were inserted. */
+/** Emulates the example's five SQL statements on documents. Each table is a list of its inserted values. */
 const asSql = (tx: MemoryJobTransaction) =>
   ({
     async query(text: string, values: readonly unknown[]) {
@@ -154,7 +154,7 @@ const asSql = (tx: MemoryJobTransaction) =>
     },
   }) as unknown as PostgresTransaction;
 
-test('jobs: the example, a chain of three roles', async () => {
+test('the jobs example exports a scene once through its three roles under every fault', async () => {
   const overDocuments = Object.entries(roles).map(([name, role]) => {
     const handle = Object.entries(role.handle).map(
       ([kind, run]): [string, JobHandler<MemoryJobTransaction>] => [
@@ -178,11 +178,11 @@ test('jobs: the example, a chain of three roles', async () => {
   });
 });
 
-/** A saga has hundreds of cases: `npm test` draws some, and `npm run test:deep` plays all. */
+/** A saga has hundreds of fault cases. `npm test` samples some, and `npm run test:deep` runs them all. */
 const runs = Number(process.env['TEST_SCHEDULES'] ?? 50);
 
 for (const dish of ['rice', 'soup']) {
-  test(`saga: the food order of ${dish}`, async () => {
+  test(`the food order saga for ${dish} applies all of its steps or none`, async () => {
     // #region saga
     const step = (name: string): ParticipantStep<MemoryTransaction> => ({
       async do(body: { dish?: string }, { transaction }) {

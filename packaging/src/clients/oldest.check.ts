@@ -31,7 +31,9 @@ const GOOGLE = [
 type Case = Readonly<{
   versions: Readonly<Record<string, string>>;
   files: readonly string[];
-  /** Only this workspace gets the versions. The library keeps those of the lock file, and must not load them. */
+  /**
+   * If set, only this workspace gets the older versions. The library keeps the locked versions and must not load them.
+   */
   workspace?: string;
 }>;
 

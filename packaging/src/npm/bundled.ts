@@ -1,4 +1,7 @@
-/** Builds `dist/bundled` of the emulator package: everything that emulator/src/assets.ts finds as sources in a clone. */
+/**
+ * Builds the emulator package's `dist/bundled`. It holds the files that emulator/src/assets.ts reads from source in a
+ * clone.
+ */
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
@@ -37,7 +40,7 @@ async function compressDeployables(root: string): Promise<Uint8Array> {
   const variants = VARIANTS.map(
     async (flags) => [flags.join(' '), await buildDeployables(root, flags)] as const,
   );
-  // The window spans all variants, so each one after the first costs only its differences.
+  // The compression window spans all variants, so each later variant adds only its differences.
   const params = {
     [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
     [constants.BROTLI_PARAM_QUALITY]: 9,

@@ -1,4 +1,7 @@
-/** `npm run pack`: the tarballs of the library and the local stack under `build/npm`, to be installed in other projects. */
+/**
+ * `npm run pack` writes the tarballs of the library and the local stack to `build/npm`, for installation in other
+ * projects.
+ */
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packTarballs } from './pack.ts';

@@ -198,7 +198,7 @@ async function checkPackage(project: string): Promise<void> {
 
 const { positionals } = parseArgs({ allowPositionals: true });
 
-suite('an empty folder', { concurrency: 2 }, () => {
+suite('installation in an empty folder', { concurrency: 2 }, () => {
   for (const name of positionals.length > 0 ? positionals : Object.keys(CASES)) {
     test(name, async (t) => {
       const commands =

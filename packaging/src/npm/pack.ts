@@ -14,7 +14,7 @@ import { writeBundled } from './bundled.ts';
 import { assertImportsDeclared } from './declared-imports.ts';
 import { type Manifest, publishedManifest } from './published.ts';
 
-/** Folders of the repository. */
+/** The workspace folders that are published. */
 const PUBLISHED = ['shared', 'emulator'] as const;
 
 export type Tarball = Readonly<{ manifest: Manifest; path: string; bytes: number; files: number }>;
@@ -77,7 +77,7 @@ type Listed<File> = Readonly<{ filename: string; size: number; files: readonly F
 async function npmPack(cwd: string, out: string): Promise<Listed<string>> {
   const all = ['pack', '--json', '--ignore-scripts', '--pack-destination', out];
   const { stdout } = await run('npm', all, { cwd, maxBuffer: 64 * 1_048_576 });
-  // A list, and from npm 12 on an object by name.
+  // The output is an array before npm 12, and an object keyed by package name since then.
   const [listed] = Object.values(JSON.parse(stdout) as Record<string, Listed<{ path: string }>>);
   if (listed === undefined) throw new Error(`npm pack reported no tarball for ${cwd}.`);
   return { ...listed, files: listed.files.map(({ path }) => path) };

@@ -1,6 +1,6 @@
 /**
- * The tarballs as a project of a user's own has them: an empty folder outside of this repository. What they need is
- * installed from npm's cache, in the versions of the lock file, so that this test resolves nothing anew.
+ * Tests the tarballs in an empty project outside this repository. Their dependencies are installed from npm's cache at
+ * the locked versions, so the test resolves no versions.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -21,7 +21,7 @@ import { checkReachability } from './reachability.ts';
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '');
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const EMULATOR = 'node_modules/pubsub-guarantees-emulator/bin/pubsub-guarantees-emulator.js';
-/** Beside the tarballs: the required peers, some optional ones, and Node's types for the compiler. */
+/** Packages to install with the tarballs: the required peers, some optional peers, and Node's types. */
 const BESIDE = [
   '@google-cloud/firestore',
   '@google-cloud/pubsub',
@@ -32,7 +32,7 @@ const BESIDE = [
 ];
 const SEED = { topics: { 'dedup-out': { subscriptions: ['dedup-out-sub'] }, 'dead-letters': {} } };
 const SCHEMA = 'pubsub-guarantees.schema.json';
-/** Files that the packages load by path, so that no import leads to them. */
+/** Files that the packages load by path instead of importing them. */
 const STARTED_BY_PATH: Readonly<Record<string, readonly string[]>> = {
   'pubsub-guarantees': ['dist/cli.js', 'dist/testing/stack/service-main.js'],
   'pubsub-guarantees-emulator': [
@@ -89,7 +89,7 @@ async function writeProject(): Promise<void> {
     };
   }
   packages[''] = { ...root, dependencies };
-  // The lock file was resolved with them.
+  // The lock file was resolved with these overrides.
   const { overrides } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as {
     overrides: object;
   };
@@ -132,7 +132,7 @@ async function firstHandler(): Promise<string> {
   return code;
 }
 
-test('a tarball has its licence, its README and its build, and no test, secret or build record', async () => {
+test('each tarball has a licence, a README and a build, but no tests, secrets or build caches', async () => {
   for (const { manifest, path } of tarballs) {
     const { stdout } = await run('tar', ['-tzf', path]);
     const files = stdout
@@ -165,7 +165,7 @@ test('every file in a tarball is reachable from an entry point, and every import
   }
 });
 
-test('the manual’s first handler and every entry point compile, strictly, with the declarations checked', async (t) => {
+test('the manual’s first handler and every entry point compile in strict mode without skipLibCheck', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
   const imports = entryPoints().map((name, index) => `import * as m${index} from '${name}';\n`);
@@ -212,11 +212,11 @@ test('every entry point loads by import, and by require', async (t) => {
     lines((name) => `require('${name}')`),
   );
   for (const file of ['all.mjs', 'all.cjs']) await run(process.execPath, [file], { cwd: project });
-  // Another project's condition of that name leads to no TypeScript.
+  // If a user's project also has a `source` condition, it must not resolve to our TypeScript files.
   await run(process.execPath, ['--conditions=source', 'all.mjs'], { cwd: project });
 });
 
-test('a refused option that ends a program shows its message once, and only the program’s own frame', async (t) => {
+test("an uncaught ConfigError prints its message once, with only the caller's stack frame", async (t) => {
   if (!needsProject(t)) return;
   const program = "import { dedup } from 'pubsub-guarantees/dedup';\ndedup(Promise.resolve());";
   await writeFile(join(project, 'wrong.mjs'), program);
@@ -225,7 +225,7 @@ test('a refused option that ends a program shows its message once, and only the 
   });
 });
 
-test('the manual’s first handler charges once beside the packed local stack', async (t) => {
+test('the manual’s first handler charges once against the packed local stack', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
   const seed = join(project, 'seed.json');
@@ -298,7 +298,7 @@ test('without a build, as after a git install with --ignore-scripts, both comman
   }
 });
 
-test('a package that is installed later leaves the library in its place, as files and not as a link', async (t) => {
+test('installing another package leaves the library installed as real files, not a symlink', async (t) => {
   if (!needsProject(t)) return;
   const other = join(project, 'other');
   await mkdir(other);

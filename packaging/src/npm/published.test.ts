@@ -26,7 +26,7 @@ test('a published manifest has no condition, script or dependency that only this
   }
 });
 
-test('the newest section of a changelog is its version, its date where it has one, and its text', () => {
+test('newestRelease returns the version, optional date and notes of the first changelog section', () => {
   const old = '## 0.9.0 (2030-01-01)\n\nOld.\n';
   const dated = newestRelease(`# Changelog\n\nFor users.\n\n## 1.0.0 (2030-01-31)\n\nNew.\n\n${old}`);
   assert.deepEqual(dated, { version: '1.0.0', date: '2030-01-31', notes: 'New.' });
@@ -38,14 +38,14 @@ test('the newest section of a changelog is its version, its date where it has on
   );
 });
 
-test('the changelog’s newest section is the version of both packages', async () => {
+test('the changelog’s newest version matches both packages', async () => {
   const { version } = newestRelease(await read('CHANGELOG.md'));
   for (const folder of ['shared', 'emulator']) {
     assert.equal(JSON.parse(await read(`${folder}/package.json`)).version, version);
   }
 });
 
-test('the README installs the tarballs with the clients’ versions that the tests ran with', async () => {
+test('the README’s install commands name the tested client versions', async () => {
   const lock = JSON.parse(await read('package-lock.json')) as {
     packages: Record<string, { version: string }>;
   };
@@ -60,7 +60,7 @@ test('the README installs the tarballs with the clients’ versions that the tes
   assert.throws(() => installLines(''), /no line that installs/);
 });
 
-test('only an error that says so means that no registry answers', () => {
+test('noRegistry recognizes only network and server errors from npm', () => {
   assert.equal(noRegistry('npm error code ENOTFOUND\n'), 'ENOTFOUND');
   assert.equal(noRegistry('npm error code E503\n'), 'E503');
   assert.equal(noRegistry('npm error code ETARGET\n'), undefined);

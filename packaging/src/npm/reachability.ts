@@ -6,7 +6,7 @@ type Manifest = Readonly<{ exports: Record<string, Record<string, string>>; bin:
 type Reachability = Readonly<{ unreachable: readonly string[]; missing: readonly string[] }>;
 
 const METADATA = ['package.json', 'README.md', 'LICENSE'];
-/** Data that is read or copied as a whole. install.check.ts checks it. */
+/** Data files that are read or copied instead of imported. install.check.ts checks them. */
 const BUNDLED_DATA = /^dist\/bundled\/(?!programs\/)/;
 const COMMENT_LINE = /^\s*(?:\/\/|\/?\*).*$/gm;
 const RELATIVE_IMPORT = /\b(?:from|import\(?)\s*['"](\.\.?\/[^'"]+)['"]/g;

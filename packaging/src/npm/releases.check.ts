@@ -32,7 +32,7 @@ const NODE_OPTIONS: Readonly<Record<string, string>> = {
   '65754f7': `--import=${import.meta.resolve('./drop-start-line.ts')}`,
 };
 
-/** Test expectations of a wrong result that has since been corrected. Each is listed in docs/upgrades.md. */
+/** Patches for old tests that expect a result that has since been corrected. docs/upgrades.md lists each of them. */
 const CORRECTIONS = [
   // A push token can expire on its way, so it is accepted for five more minutes.
   {
@@ -97,7 +97,7 @@ for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(
     });
 
     for (const [name, devRun] of readDevRuns(folder)) {
-      test(`${name} under dev`, (t) => runUnderDev(t, project, folder, devRun));
+      test(`${name} runs under pubsub-guarantees dev`, (t) => runUnderDev(t, project, folder, devRun));
     }
 
     for (const file of globSync('**/*.test.ts', { cwd: folder })) {

@@ -10,7 +10,7 @@ test('the root manifest has the exports, files and dependencies of both packages
     assert.deepEqual(root[field], value, `"${field}" in package.json is out of date. Run npm run generate.`);
 });
 
-test('two versions of one dependency are rejected', () => {
+test('deriveRootFields rejects conflicting versions of a dependency', () => {
   const other = { ...emulator, dependencies: { yaml: '1.0.0' } };
   assert.throws(
     () => deriveRootFields(library, other),
@@ -18,7 +18,7 @@ test('two versions of one dependency are rejected', () => {
   );
 });
 
-test('the emulator package shares gRPC and Google’s clients with a project, or brings its own beside older ones', () => {
+test('the emulator package has gRPC and Google’s clients as ranged dependencies, not peers', () => {
   for (const name of ['@grpc/grpc-js', 'google-gax', '@google-cloud/pubsub', '@google-cloud/firestore']) {
     assert.match(emulator.dependencies?.[name] ?? '', /^\^/, name);
     assert.equal(emulator.peerDependencies?.[name], undefined, name);

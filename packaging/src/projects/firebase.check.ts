@@ -10,7 +10,10 @@ import { findOfficial } from 'pubsub-guarantees-emulator/official';
 import { startFirebase } from '../../../emulator/src/official/firebase-fixture.ts';
 import { installOrSkip, ROOT, run, tarballs, temporaryFolder } from './project.ts';
 
-/** Supplies the template. The emulators run on the version in emulator/firebase, which accepts Java 17. */
+/**
+ * The firebase-tools version that supplies the template. The emulators use the version in emulator/firebase, which
+ * accepts Java 17.
+ */
 const TEMPLATE_VERSION = '15.38.1';
 const projectId = 'demo-project';
 
@@ -60,11 +63,11 @@ async function configureEmulators(folder: string): Promise<Readonly<{ pubsub: st
 }
 
 for (const admin of [13, 14]) {
-  test(`firebase-admin ${admin}`, async (t) => {
+  test(`the Firebase recipe with firebase-admin ${admin}`, async (t) => {
     if (!(await (installed ??= installTools(t)))) return t.skip('no package registry');
     const folder = await createProject(admin);
 
-    await t.test('the template installs and builds with one Firestore', () => {
+    await t.test('the template installs and builds with a single copy of the Firestore client', () => {
       const { version } = JSON.parse(
         readFileSync(join(folder, 'node_modules/firebase-admin/package.json'), 'utf8'),
       );
@@ -105,7 +108,7 @@ for (const admin of [13, 14]) {
       assert.ok(Date.parse(entry?.get('time')) > 0);
     });
 
-    await t.test('a duplicate runs once', async () => {
+    await t.test('a duplicate message is handled once', async () => {
       for (const _publish of ['first', 'duplicate']) {
         await call('book', 'orders', { account: 'a', cents: 100 }, { dedupId: 'order-1' });
         assert.equal(await read('a', 'cents'), 100, output());

@@ -8,7 +8,7 @@ async function countPassed(folder: string, filter: readonly string[] = []): Prom
   return JSON.parse(output.split('\n').find((line) => line.startsWith('{')) ?? output).numPassedTests;
 }
 
-test('Jest 30 runs a subscriber on the local stack, and the test kit', async (t) => {
+test('Jest 30 runs tests that use the local stack and the test kit', async (t) => {
   const folder = await installProject(t, 'jest', { emulator: true });
   if (folder === undefined) return;
   await run(folder, 'npx', ['tsc', '--noEmit']);

@@ -9,7 +9,7 @@ import { installProject, run } from './project.ts';
 
 const TSC = 'node_modules/typescript/bin/tsc';
 
-test('the oldest clients install without overrides, and their types fit', async (t) => {
+test('the library installs and type-checks with the oldest supported clients', async (t) => {
   const folder = await installProject(t, 'old-clients', { packages: toSpecs(OLDEST) });
   if (folder === undefined) return;
   rmSync(join(folder, 'src/admin.ts'));

@@ -10,7 +10,9 @@ const [binaries] = postgresBinaries();
 // `prisma generate` needs no schema engine. Naming any existing file keeps Prisma from downloading one.
 const PRISMA_OFFLINE = { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
 
-test('ORMs', { skip: binaries === undefined && 'no postgres on this machine' }, async (t) => {
+test('the packed library works with each ORM', {
+  skip: binaries === undefined && 'no postgres on this machine',
+}, async (t) => {
   assert.ok(binaries !== undefined);
   const folder = await installProject(t, 'orms');
   if (folder === undefined) return;

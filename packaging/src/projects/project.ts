@@ -10,10 +10,13 @@ import { noRegistry } from '../npm/published.ts';
 
 export const ROOT = resolve(import.meta.dirname, '../../..');
 
-// For the clients of the checks themselves, and through `env` for their child processes.
+// This applies to the checks' own clients and, through `env`, to their child processes.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
-/** Without the variables and tools that `npm run` and `node --test` add, which would hide a missing dependency. */
+/**
+ * The environment without the variables and tools that `npm run` and `node --test` add, which would hide a missing
+ * dependency.
+ */
 export const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(?:npm_|INIT_CWD$|NODE_TEST_CONTEXT$)/.test(name)),

@@ -1,4 +1,4 @@
-/** The mistakes that `guarantees()` rejects before it connects to anything. tests/src/app tests the rest. */
+/** Tests the mistakes that `guarantees()` rejects before it connects. tests/src/app tests the rest. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
@@ -46,7 +46,7 @@ function open(t: TestContext, options: GuaranteesOptions = {}): Guarantees {
 
 const ignore = (): void => {};
 
-test('a missing variable is an error that names the command, even if a project is set', (t) => {
+test('without PUBSUB_GUARANTEES, the error suggests the dev command even if a project is set', (t) => {
   const app = guarantees({ projectId: 'shop' });
   t.after(() => app.close());
   assert.throws(() => app.subscribe('billing', ignore), /PUBSUB_GUARANTEES is not set/);
@@ -56,7 +56,7 @@ test('a missing variable is an error that names the command, even if a project i
   );
 });
 
-test('a damaged or newer variable is rejected, and unknown keys and nulls are ignored', () => {
+test('readSettings rejects a malformed or newer PUBSUB_GUARANTEES but ignores unknown keys', () => {
   assert.throws(() => readSettings({ PUBSUB_GUARANTEES: '{version:1}' }, {}), /not JSON.*single quotes/);
   assert.throws(() => read({ ...VARIABLE, version: 2 }), /version is 2.*Upgrade pubsub-guarantees/);
   assert.throws(() => read([]), { code: 'INVALID_OPTION' });
@@ -68,7 +68,7 @@ test('a damaged or newer variable is rejected, and unknown keys and nulls are ig
   assert.equal(read({ ...VARIABLE, delay: null, added: 1 }).delay, undefined);
 });
 
-test('options in code work without the variable, and a typo in them is rejected', () => {
+test('subscribers can be declared in options without PUBSUB_GUARANTEES, and typos are rejected', () => {
   const subscribers = { billing: { subscription: 'orders-sub', deadLetterTopic: 'dead', once: true } };
   const settings = readSettings({ GOOGLE_CLOUD_PROJECT: 'shop' }, { subscribers });
   assert.equal(settings.subscribers.get('billing')?.subscription, 'projects/shop/subscriptions/orders-sub');
@@ -78,7 +78,7 @@ test('options in code work without the variable, and a typo in them is rejected'
   assert.throws(() => guarantees({ projectId: 'shop', subscribers: misspelt }), /Did you mean "inOrder"/);
 });
 
-test('an entry without deadLetterTopic is merged with the declared entry, and so are its policies', () => {
+test('a subscribers option without deadLetterTopic is merged with the declared subscriber', () => {
   const key = (): string => 'key';
   const latest = { key: 'body:/id', version: 'body:/version' };
   const billing = { ...VARIABLE.subscribers.billing, once: true, expire: { after: '10m' }, latest };
@@ -92,7 +92,7 @@ test('an entry without deadLetterTopic is merged with the declared entry, and so
   );
 });
 
-test('an entry with deadLetterTopic replaces the declared entry, with a warning', (t) => {
+test('a subscribers option with deadLetterTopic replaces the declared subscriber, with a warning', (t) => {
   const subscribers = { billing: { deadLetterTopic: 'dead' }, own: { deadLetterTopic: 'dead' } };
   assert.equal(read(VARIABLE, { subscribers }).subscribers.get('billing')?.later, false);
   const log = memoryLog();
@@ -101,14 +101,14 @@ test('an entry with deadLetterTopic replaces the declared entry, with a warning'
   assert.match(log.lines[0]?.message ?? '', /subscribers\.billing replaces/);
 });
 
-test('later requires a return topic that is not the shared topic', () => {
+test('the later option requires a private return topic', () => {
   const shared = { ...VARIABLE.subscribers.billing, returnTopic: 'orders' };
   for (const billing of [shared, { deadLetterTopic: 'dead', later: true }]) {
     assert.throws(() => read(VARIABLE, { subscribers: { billing } }), /without a private return topic/);
   }
 });
 
-test('policies that cannot work are rejected at the start', (t) => {
+test('incompatible or ineffective policies are rejected at startup', (t) => {
   const latest = { key: 'body:/id', version: 'body:/version' };
   const debounce = { key: 'body:/id', wait: '1s', maxWait: '5s' } as const;
   const batch = { maxMessages: 10, maxWait: '1s' } as const;
@@ -134,7 +134,7 @@ test('policies that cannot work are rejected at the start', (t) => {
   assert.throws(() => app({ latest }).saga(saga, {}), /no message policy on a subscriber of a saga/);
 });
 
-test('an unknown subscriber is an error that suggests the nearest name', (t) => {
+test('subscribe rejects an unknown name and suggests the closest declared name', (t) => {
   assert.throws(
     () => open(t).subscribe('biling', ignore),
     /Did you mean "billing"\?.*pubsub-guarantees\.yaml/,
@@ -145,7 +145,7 @@ test('an unknown subscriber is an error that suggests the nearest name', (t) => 
   );
 });
 
-test('later rejects a database, project or prefix that the republisher does not read', (t) => {
+test('the later option rejects a database, project or prefix that the republisher does not read', (t) => {
   const others: readonly GuaranteesOptions[] = [
     { firestore: new Firestore({ projectId: 'shop' }) },
     { firestore: new Firestore({ projectId: 'other', databaseId: 'pubsub-guarantees' }) },
@@ -159,7 +159,7 @@ test('later rejects a database, project or prefix that the republisher does not 
   }
 });
 
-test('publish rejects a body that its schema or JSON cannot hold, and a misspelt option', async (t) => {
+test('publish rejects a body that fails its schema or is not JSON, and a misspelt option', async (t) => {
   const app = open(t);
   const schema = z.object({ id: z.number() });
   // @ts-expect-error The schema types the body.
@@ -172,7 +172,7 @@ test('publish rejects a body that its schema or JSON cannot hold, and a misspelt
   await assert.rejects(app.publish('orders', 1, { dedupID: 'a' }), /Did you mean "dedupId"/);
 });
 
-test('a schema types the body of a subscriber', (t) => {
+test("the schema option determines the type of a subscriber's body", (t) => {
   const schema = z.object({ id: z.string().transform(Number) });
   const app = open(t);
   assert.throws(() => app.subscribe('unknown', ({ body }): number => body.id, { schema }), /"unknown"/);
@@ -180,7 +180,7 @@ test('a schema types the body of a subscriber', (t) => {
   assert.throws(() => app.subscribe('unknown', ({ body }): string => body.id, { schema }), /"unknown"/);
 });
 
-test('a closed object rejects publishes and subscribers', async (t) => {
+test('publish and subscribe fail after close()', async (t) => {
   const listeners = process.listenerCount('SIGTERM');
   const app = open(t);
   await app.close();
@@ -189,7 +189,7 @@ test('a closed object rejects publishes and subscribers', async (t) => {
   assert.equal(process.listenerCount('SIGTERM'), listeners);
 });
 
-test('a saga that cannot finish is rejected at the start', (t) => {
+test('app.saga rejects missing steps, topics and subscribers at startup', (t) => {
   const app = open(t);
   const define = (name: string, topic: string) =>
     defineSaga<number>(name, { version: 1 }).compensable('reserve', { topic, do: (n) => n, undo: (n) => n });
