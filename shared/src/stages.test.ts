@@ -1,4 +1,4 @@
-/** Stages that depend on each other, through `guarded`, the republisher and a return subscription in memory. */
+/** Tests interactions between stages, using `guarded`, the republisher and an in-memory return subscription. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from './core/clock.ts';
@@ -98,7 +98,7 @@ const withLatest = (key: string, version: string) => (clock: VirtualClock) => ({
   latest: latest(memoryLatest({ clock }), { key, version, clock }),
 });
 
-test('the highest version wins a burst, and a higher one that was published earlier starts the next', async () => {
+test('debounce with latest keeps the highest version, regardless of publish time', async () => {
   const { arrive, endBurst, started } = setUp({ stages: withLatest('attribute:key', 'attribute:v') });
   for (const v of ['2', '1']) await arrive(`v${v}`, { v });
   await endBurst();
@@ -107,7 +107,7 @@ test('the highest version wins a burst, and a higher one that was published earl
   assert.deepEqual(started, ['v2', 'v3']);
 });
 
-test('a message without a version is dead-lettered and does not replace a burst', async () => {
+test('a message without a version is dead-lettered and does not replace the debounced message', async () => {
   const { arrive, endBurst, started } = setUp({ stages: withLatest('attribute:key', 'attribute:v') });
   await arrive('valid', { v: '1' });
   assert.equal((await arrive('invalid')).kind, 'deadLetter');
@@ -115,7 +115,7 @@ test('a message without a version is dead-lettered and does not replace a burst'
   assert.deepEqual(started, ['valid']);
 });
 
-test('a copy does not replace a burst, even if its original arrived late and never ran', async () => {
+test('a duplicate of an older message does not replace the debounced message', async () => {
   const { arrive, endBurst, started } = setUp();
   await arrive('B', { dedupId: 'b' });
   await arrive('A', { dedupId: 'a', originPublishTime: iso(-1) });
@@ -124,7 +124,7 @@ test('a copy does not replace a burst, even if its original arrived late and nev
   assert.deepEqual(started, ['B']);
 });
 
-test(`a copy is recognized among ${MAX_SEEN} messages of its key`, async () => {
+test(`debounce recognizes a duplicate among the last ${MAX_SEEN} messages of its key`, async () => {
   const { arrive, endBurst, started } = setUp();
   for (let n = 1; n <= MAX_SEEN; n += 1) await arrive(`${n}`, { dedupId: `${n}` });
   await arrive('1', { dedupId: '1' });
@@ -132,7 +132,7 @@ test(`a copy is recognized among ${MAX_SEEN} messages of its key`, async () => {
   assert.deepEqual(started, [`${MAX_SEEN}`]);
 });
 
-test('a dead letter that is published to the source topic again is not taken for a copy', async () => {
+test('debounce does not drop a replayed dead letter as a duplicate', async () => {
   const { arrive, takeReturns, endBurst, started } = setUp();
   await arrive('A', { dedupId: 'a' });
   const [burst] = await takeReturns();
@@ -141,7 +141,7 @@ test('a dead letter that is published to the source topic again is not taken for
   assert.deepEqual(started, ['A']);
 });
 
-test('a late copy of an older message does not start a burst when Desk retries it', async () => {
+test('debounce drops a late duplicate of an older message when Desk retries it', async () => {
   const { arrive, takeReturns, endBurst, started } = setUp();
   await arrive('B', { dedupId: 'b' });
   await arrive('A', { dedupId: 'a', originPublishTime: iso(-1) });
@@ -153,7 +153,7 @@ test('a late copy of an older message does not start a burst when Desk retries i
   assert.deepEqual(started, ['B']);
 });
 
-test('a newer burst waits for the running one, and an older burst is dropped', async () => {
+test('a newer debounced message waits for the running handler, and an older message is dropped as stale', async () => {
   const events: string[] = [];
   const world = setUp({
     async handle({ data }: Message) {
@@ -173,7 +173,7 @@ test('a newer burst waits for the running one, and an older burst is dropped', a
   assert.deepEqual(outcomes.at(-1), ack('stale'));
 });
 
-test('a rescheduled burst does not run after a newer one', async () => {
+test('the retry of a debounced message is stale if a newer message of its key has run', async () => {
   const handle = async ({ data }: Message) =>
     data.toString() === 'old' ? retry(new Error('busy'), '1m') : ack();
   const { arrive, endBurst, takeReturns, comeBack, started } = setUp({ handle });
@@ -186,7 +186,7 @@ test('a rescheduled burst does not run after a newer one', async () => {
   assert.deepEqual(started, ['old', 'new']);
 });
 
-test('a burst of an older release does not hide a message that was published before it was due', async () => {
+test('a debounced message from an older release does not suppress a message published during its wait', async () => {
   const { arrive, endBurst, comeBack, clock, started } = setUp();
   await clock.advance(10_000);
   const attributes = { key: 'k', originPublishTime: iso(0), deliveredAfter: iso(10_000) };
@@ -197,7 +197,7 @@ test('a burst of an older release does not hide a message that was published bef
 });
 
 for (const padding of [0, 200_000]) {
-  test(`the order of a stream wins over publish times, with ${padding} bytes of padding`, async () => {
+  test(`debounce orders by sequence number rather than publish time (${padding} bytes of padding)`, async () => {
     const { arrive, takeReturns, comeBack, started } = setUp();
     for (const sequence of [1, 2]) {
       const attributes = { ...numbered(sequence), originPublishTime: iso(-1_000 * sequence) };
@@ -210,7 +210,7 @@ for (const padding of [0, 200_000]) {
   });
 }
 
-test('a stream that starts again is not dropped as older', async () => {
+test('debounce accepts a lower sequence number if the stream has restarted', async () => {
   const { arrive, endBurst, started } = setUp();
   for (const sequence of [7, 1]) {
     await arrive(String(sequence), numbered(sequence));
@@ -219,7 +219,7 @@ test('a stream that starts again is not dropped as older', async () => {
   assert.deepEqual(started, ['7', '1']);
 });
 
-test('the sequence attributes stay if a selector reads them', async () => {
+test('debounce keeps the sequence attributes if a selector reads them', async () => {
   const key = 'attribute:sequenceKey';
   const { arrive, endBurst, started } = setUp({ key, stages: withLatest(key, 'attribute:sequence') });
   for (const sequence of [2, 1]) await arrive(String(sequence), numbered(sequence));
@@ -227,7 +227,7 @@ test('the sequence attributes stay if a selector reads them', async () => {
   assert.deepEqual(started, ['2']);
 });
 
-test('debounce does not make an expired message young, and its wait does not age one', async () => {
+test("expiry counts a debounced message's age from its first publish, excluding the debounce wait", async () => {
   const { arrive, endBurst, started, publisher } = setUp({
     stages: () => ({ expire: expire({ after: '5s' }) }),
   });
@@ -241,7 +241,7 @@ test('debounce does not make an expired message young, and its wait does not age
   );
 });
 
-test('a function passes on the due time and the first ID of an overdue message', async () => {
+test('forwarding an overdue delayed message sets deliveredAfter and originMessageId', async () => {
   const { clock, queue, publisher } = setUp();
   const later = delay(queue, { clock, topic: RETURN_TOPIC });
   const handler = guarded(forward('out'), { publisher, deadLetterTopic: 'dead', later });
@@ -258,13 +258,13 @@ test('a function passes on the due time and the first ID of an overdue message',
   assert.deepEqual([deliveredAfter, originMessageId], [iso(-60_000), '7']);
 });
 
-test('a returning message with its own delay is dead-lettered instead of starting early', async () => {
+test('a message on the return subscription that still has a delay is dead-lettered', async () => {
   const { comeBack, started } = setUp();
   const outcome = await comeBack({ data: Buffer.from('A'), attributes: { key: 'k', delay: '1h' } });
   assert.deepEqual([outcome.kind, started], ['deadLetter', []]);
 });
 
-test('a retried schedule without a delay counts from its first publish', async () => {
+test('a retried schedule without a delay gets its first publish time as deliveredAfter', async () => {
   const { clock, queue, publisher, ledger, takeReturns } = setUp();
   const later = delay(queue, { clock, topic: RETURN_TOPIC, ledger });
   const handler = guarded(forward('out'), { publisher, deadLetterTopic: 'dead', later });

@@ -9,7 +9,7 @@ import { refusal } from '../fixtures/refusal.ts';
 
 type Call = 'ok' | 'reply lost' | 'refused' | 'contention';
 
-/** Counters whose calls go wrong one after the other; the last way stays. */
+/** Creates a counter store whose nth call has the nth result in `ways`. The last result repeats. */
 function counted(
   ways: readonly Call[] = ['ok'],
 ): CounterStore & { calls: string[]; active: number; most: number } {
@@ -37,7 +37,7 @@ function counted(
 
 const inTurn = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
-test('B13: parallel callers get 1 to 20, each once, in one transaction after the first', async () => {
+test('B13: 20 concurrent calls of next get the numbers 1 to 20 with only two store calls', async () => {
   const counters = counted();
   const { next } = sequencer(counters);
   const all = await Promise.all(inTurn(20).map(() => next('k1')));
@@ -49,7 +49,7 @@ test('B13: parallel callers get 1 to 20, each once, in one transaction after the
   assert.equal(new Set(all.map(({ epoch }) => epoch)).size, 1);
 });
 
-test('keys have counters of their own and do not wait for each other', async () => {
+test('each key has its own counter, and calls for different keys run concurrently', async () => {
   const counters = counted();
   const { next } = sequencer(counters);
   const [a, b] = await Promise.all([next('a'), next('b')]);
@@ -57,7 +57,7 @@ test('keys have counters of their own and do not wait for each other', async () 
   assert.notEqual(a.epoch, b.epoch);
 });
 
-test('B3: a commit whose reply was lost gives its numbers to the repeat of its request', async () => {
+test('B3: after a lost reply, the sequencer retries with the same request ID and skips no number', async () => {
   const counters = counted(['reply lost', 'refused', 'ok']);
   const { next } = sequencer(counters);
   assert.equal((await next('k')).number, 1);
@@ -65,7 +65,7 @@ test('B3: a commit whose reply was lost gives its numbers to the repeat of its r
   assert.equal((await next('k')).number, 2);
 });
 
-test('B14: contention is one typed error for each caller, takes no number, and the next call goes on', async () => {
+test('B14: contention rejects each waiting call with SEQUENCE_CONTENTION and uses no number', async () => {
   const counters = counted(['contention', 'contention', 'ok']);
   const { next } = sequencer(counters);
   const codes = await Promise.all(inTurn(3).map(() => next('k').catch(codeOf)));
@@ -73,13 +73,13 @@ test('B14: contention is one typed error for each caller, takes no number, and t
   assert.equal((await next('k')).number, 1);
 });
 
-test('an unknown outcome is STORE_UNAVAILABLE after the last try', async () => {
+test('next rejects with STORE_UNAVAILABLE after maxAttempts failed store calls', async () => {
   const counters = counted(['refused']);
   await assert.rejects(sequencer(counters, { maxAttempts: 4 }).next('k'), { code: 'STORE_UNAVAILABLE' });
   assert.equal(counters.calls.length, 4);
 });
 
-test('B13: publishing happens once per number, after its commit, with the number in the attributes', async () => {
+test('B13: publish sends each message once, with its sequence number, key and epoch as attributes', async () => {
   const publisher = memoryPublisher();
   const { publish } = sequencer(memoryCounters());
   const message = { topic: 't', data: Buffer.from('x'), attributes: { mine: 'yes' }, orderingKey: 'o' };
@@ -105,7 +105,7 @@ test('a numbered message can be published again under the same number', async ()
   );
 });
 
-test('a batch is one reservation: its numbers follow each other in the order of the list', async () => {
+test('publishBatch gives its messages consecutive numbers in list order', async () => {
   const counters = counted();
   const publisher = memoryPublisher();
   const { publishBatch, next } = sequencer(counters);
@@ -129,7 +129,7 @@ test('a batch is one reservation: its numbers follow each other in the order of 
   assert.equal((await next('k')).number, 9);
 });
 
-test('a batch whose publish fails in part rejects when all are answered; numberBatch publishes it again', async () => {
+test('publishBatch rejects if one publish fails, and still publishes the other messages', async () => {
   const publisher = memoryPublisher();
   const { publishBatch, numberBatch } = sequencer(memoryCounters());
   const messages = ['a', 'b', 'c'].map((text) => ({ topic: 't', data: Buffer.from(text), attributes: {} }));
@@ -146,7 +146,7 @@ test('a batch whose publish fails in part rejects when all are answered; numberB
   );
 });
 
-test('B14: a batch that loses to others takes no number, and nothing of it is published', async () => {
+test('B14: publishBatch uses no number and publishes nothing if it fails with contention', async () => {
   const counters = counted(['contention', 'ok']);
   const publisher = memoryPublisher();
   const { publishBatch, next } = sequencer(counters);
@@ -159,7 +159,7 @@ test('B14: a batch that loses to others takes no number, and nothing of it is pu
   assert.equal((await next('k')).number, 1);
 });
 
-test('what no topic would take is refused before a number is taken', async () => {
+test('an invalid message or key is rejected before a number is taken', async () => {
   const counters = counted();
   const { number, numberBatch, next } = sequencer(counters);
   const empty = { topic: 't', data: Buffer.from('x'), attributes: { goog: 'reserved' } };
@@ -181,7 +181,7 @@ test('what no topic would take is refused before a number is taken', async () =>
   assert.throws(() => sequencer(counters, { maxAttempts: 0 }), refusal('maxAttempts'));
 });
 
-test('B50: an empty message, and what is no message, is refused as it is given, before a number is taken', async () => {
+test('B50: an empty message or a Map of attributes is rejected before a number is taken', async () => {
   const counters = counted();
   const { number, numberBatch } = sequencer(counters);
   const empty = { topic: 't', data: Buffer.alloc(0), attributes: {} };
@@ -195,7 +195,7 @@ test('B50: an empty message, and what is no message, is refused as it is given, 
   assert.equal(counters.calls.length, 0);
 });
 
-test('contention after an attempt of unknown outcome does not claim that nothing was taken', async () => {
+test('contention after an attempt with an unknown result is reported as STORE_UNAVAILABLE', async () => {
   const errors = [
     new TransientError('STORE_UNAVAILABLE', 'lost'),
     new TransientError('SEQUENCE_CONTENTION', 'busy'),

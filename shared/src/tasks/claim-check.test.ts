@@ -30,14 +30,14 @@ const encoding = (change: Partial<TaskEncoding> = {}): TaskEncoding => ({
   ...change,
 });
 
-test('what fits is carried by the task as before, and nothing is stored', async () => {
+test('a message that fits in a task does not use the payload store', async () => {
   const payloads = payloadStore();
   const delayed = delayedOf(Buffer.alloc(1_000, 0xff));
   assert.deepEqual(await encodeTask(delayed, encoding({ payloads })), taskFor(delayed));
   assert.equal(payloads.calls(), 0);
 });
 
-test('the cap is exact: one byte more goes to the payload store, or is refused without one', async () => {
+test('a task one byte over maxTaskBytes uses the payload store, or is rejected if there is no store', async () => {
   const payloads = payloadStore();
   const bytes = encodeDelayed(delayedOf(Buffer.alloc(1_000))).length + queue.overheadBytes;
   const atCap = encoding({ payloads, maxTaskBytes: bytes });
@@ -51,7 +51,7 @@ test('the cap is exact: one byte more goes to the payload store, or is refused w
   });
 });
 
-test('what fits without its trace goes without it, and is not stored', async () => {
+test('encodeTask drops the trace context instead of storing a payload if the message then fits', async () => {
   const payloads = payloadStore();
   const plain = delayedOf(Buffer.alloc(1_000));
   const maxTaskBytes = encodeDelayed(plain).length + queue.overheadBytes;
@@ -60,7 +60,7 @@ test('what fits without its trace goes without it, and is not stored', async () 
   assert.equal(payloads.calls(), 0);
 });
 
-test('a payload comes back whole: every byte, attribute and key, with the trace of the delivery that made the task', async () => {
+test('loadTask restores an offloaded message exactly, with the trace context of the task', async () => {
   const payloads = payloadStore();
   const data = Buffer.alloc(50_000, Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]));
   const plain = delayedOf(data, {
@@ -79,7 +79,7 @@ test('a payload comes back whole: every byte, attribute and key, with the trace 
   assert.equal(payloads.stored(), 1);
 });
 
-test('two deliveries of one message come to one payload, whatever their traces', async () => {
+test('two deliveries of a message share one payload even if their trace contexts differ', async () => {
   const payloads = payloadStore();
   const plain = delayedOf(Buffer.alloc(50_000));
   const options = encoding({ payloads, plain: plain.message });
@@ -90,7 +90,7 @@ test('two deliveries of one message come to one payload, whatever their traces',
   assert.equal(payloads.stored(), 1);
 });
 
-test('messages of equal content, attempts and generations never share a payload; hops do, without a second put', async () => {
+test('a payload is reused by later hops, but not by another key, attempt or generation', async () => {
   const payloads = payloadStore();
   const one = delayedOf(Buffer.alloc(50_000));
   const options = encoding({ payloads });
@@ -106,13 +106,13 @@ test('messages of equal content, attempts and generations never share a payload;
   assert.equal(payloads.calls(), calls + 1);
 });
 
-test('a task that is too large even with a payload is refused', async () => {
+test('a task that is too large even with a payload reference is rejected with TASK_TOO_LARGE', async () => {
   const delayed = delayedOf(Buffer.alloc(50_000), { dedupId: 'd'.repeat(1_000) });
   const options = encoding({ payloads: payloadStore(), maxTaskBytes: 500 });
   await assert.rejects(encodeTask(delayed, options), { code: 'TASK_TOO_LARGE' });
 });
 
-test('a payload store that is down is transient, and so is none at all', async () => {
+test('an unavailable or missing payload store causes a TransientError', async () => {
   const payloads = payloadStore();
   payloads.failOn(1, 'refused');
   const options = encoding({ payloads });
@@ -122,7 +122,7 @@ test('a payload store that is down is transient, and so is none at all', async (
   await assert.rejects(load(ready, undefined), { name: 'TransientError', code: 'PAYLOAD_STORE_MISSING' });
 });
 
-test('the trace is left out where the message has no room for it', async () => {
+test('loadTask omits the trace context if the message already has 100 attributes', async () => {
   const payloads = payloadStore();
   const attributes = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`key${n}`, 'v']));
   const plain = delayedOf(Buffer.alloc(50_000), attributes);

@@ -10,7 +10,7 @@ const QUEUE = 'projects/p/locations/l/queues/q';
 const TASK = { name: 'a-name', scheduleTimeMs: Date.UTC(2030, 0, 2), body: Buffer.from('x') };
 const code = (value: number): Error => Object.assign(new Error('said so'), { code: value });
 
-/** A queue whose n-th call is answered by the n-th of `answers`, the last of them over and over. */
+/** Creates a queue whose nth call gets the nth entry of `answers`. The last entry repeats. */
 function queueOf(answers: readonly (Error | 'ok' | 'hangs')[], options: Partial<CloudTasksOptions> = {}) {
   const clock = virtualClock();
   const calls: { atMs: number; timeout: number }[] = [];
@@ -29,24 +29,24 @@ function queueOf(answers: readonly (Error | 'ok' | 'hangs')[], options: Partial<
 const pauses = (calls: readonly { atMs: number }[]): readonly number[] =>
   calls.slice(1).map(({ atMs }, n) => atMs - (calls[n]?.atMs ?? 0));
 
-test('a queue over its rate, or not reachable, is called again until it takes the task', async () => {
+test('create retries RESOURCE_EXHAUSTED and UNAVAILABLE with backoff until the task is created', async () => {
   const { clock, calls, queue } = queueOf([code(8), code(14), code(8), 'ok']);
   assert.equal(await clock.until(queue.create(TASK)), 'created');
   assert.deepEqual(pauses(calls), [200, 400, 800]);
 });
 
-test('B21: the first reply was lost, and the repeat finds the task: that is success', async () => {
+test('B21: create returns "exists" if a retry after a lost reply finds the task', async () => {
   const { clock, queue } = queueOf([code(14), code(6)]);
   assert.equal(await clock.until(queue.create(TASK)), 'exists');
 });
 
-test('the pauses grow to five seconds and half of each is chance', async () => {
+test('the retry backoff doubles up to five seconds, and jitter can halve it', async () => {
   const { clock, calls, queue } = queueOf([code(14)], { retryTimeout: '60s', random: () => 0 });
   await assert.rejects(clock.until(queue.create(TASK)), { code: 'TASK_QUEUE_UNAVAILABLE' });
   assert.deepEqual(pauses(calls).slice(0, 7), [100, 200, 400, 800, 1_600, 2_500, 2_500]);
 });
 
-test('repeats end after 20 s, and the error of the last call is the answer', async () => {
+test('create stops retrying after 20 s and rejects with the last error', async () => {
   const { clock, calls, queue } = queueOf([code(8), code(14)]);
   await assert.rejects(clock.until(queue.create(TASK)), (error) => {
     assert.ok(error instanceof TransientError);
@@ -57,7 +57,7 @@ test('repeats end after 20 s, and the error of the last call is the answer', asy
   assert.ok((calls.at(-1)?.atMs ?? 0) > 14_000);
 });
 
-test('a delivery that ends sooner is answered before its deadline, also by a call that hangs', async () => {
+test("create rejects before the delivery's deadline, even if a call hangs", async () => {
   for (const answers of [[code(14)], [code(14), code(14), 'hangs'], ['hangs']] as const) {
     const { clock, calls, queue } = queueOf(answers);
     await assert.rejects(clock.until(queue.create(TASK, { deadline: 5_000 })), TransientError);
@@ -66,13 +66,13 @@ test('a delivery that ends sooner is answered before its deadline, also by a cal
   }
 });
 
-test('a delivery whose time is nearly over gets one short call', async () => {
+test('create makes a single 500 ms call if the deadline is very close', async () => {
   const { clock, calls, queue } = queueOf([code(14), 'ok']);
   await assert.rejects(clock.until(queue.create(TASK, { deadline: 200 })), TransientError);
   assert.deepEqual(calls, [{ atMs: 0, timeout: 500 }]);
 });
 
-test('a delivery that is aborted is not kept waiting', async () => {
+test('create stops retrying as soon as its signal is aborted', async () => {
   const { clock, calls, queue } = queueOf([code(14)]);
   const over = new AbortController();
   const failed = assert.rejects(queue.create(TASK, { signal: over.signal }), TransientError);
@@ -84,7 +84,7 @@ test('a delivery that is aborted is not kept waiting', async () => {
   assert.equal(calls.length, 1);
 });
 
-test('nothing else is repeated: not what can never succeed, not the deployment, not a call that hung', async () => {
+test('create does not retry other status codes or a call that timed out', async () => {
   for (const [value, kind] of [
     [3, PermanentError],
     [4, TransientError],
@@ -102,7 +102,7 @@ test('nothing else is repeated: not what can never succeed, not the deployment, 
   assert.equal(calls.length, 1);
 });
 
-test('repeats can be switched off, and is checked when the queue is made', async () => {
+test('retryTimeout "0s" disables retries, and an invalid retryTimeout is rejected', async () => {
   const { clock, calls, queue } = queueOf([code(14), 'ok'], { retryTimeout: '0s' });
   await assert.rejects(clock.until(queue.create(TASK)), TransientError);
   assert.deepEqual(calls, [{ atMs: 0, timeout: 10_000 }]);

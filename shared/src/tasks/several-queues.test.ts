@@ -11,7 +11,7 @@ import { refusal } from '../fixtures/refusal.ts';
 const queueName = (id: number): string => `projects/p/locations/l/queues/q${id}`;
 const task = (n: number): Task => ({ name: hashOf(String(n)), scheduleTimeMs: 0, body: Buffer.from('x') });
 
-/** Where each of `count` tasks goes. */
+/** Returns the ID of the queue that receives each of `count` tasks. */
 async function choices(ids: readonly number[], count: number): Promise<readonly number[]> {
   const chosen: number[] = [];
   const queues = ids.map((id) => ({
@@ -29,11 +29,11 @@ async function choices(ids: readonly number[], count: number): Promise<readonly 
   return chosen;
 }
 
-test('a name always goes to the same queue, in whatever order the queues are listed', async () => {
+test('a task name always maps to the same queue, regardless of the order of the queues', async () => {
   assert.deepEqual(await choices([1, 2, 3, 4], 200), await choices([3, 1, 4, 2], 200));
 });
 
-test('the queues share the tasks evenly', async () => {
+test('severalQueues distributes tasks evenly', async () => {
   const chosen = await choices([1, 2, 3, 4], 4_000);
   for (const id of [1, 2, 3, 4]) {
     const share = chosen.filter((one) => one === id).length;
@@ -41,7 +41,7 @@ test('the queues share the tasks evenly', async () => {
   }
 });
 
-test('a queue that is added takes its share, and moves nothing between the others', async () => {
+test("adding a queue moves only that queue's share of the tasks", async () => {
   const before = await choices([1, 2, 3], 2_000);
   const after = await choices([1, 2, 3, 4], 2_000);
   const moved = after.filter((id, n) => id !== before[n]);
@@ -49,13 +49,13 @@ test('a queue that is added takes its share, and moves nothing between the other
   assert.ok(moved.length > 400 && moved.length < 600, `${moved.length} of 2,000 moved`);
 });
 
-test('a queue that is removed leaves its own tasks to the others, and moves no other', async () => {
+test('removing a queue moves only the tasks of that queue', async () => {
   const before = await choices([1, 2, 3], 1_000);
   const after = await choices([1, 3], 1_000);
   for (const [n, id] of before.entries()) if (id !== 2) assert.equal(after[n], id);
 });
 
-test('B21: a reply that is lost leads to the same queue again, and one task', async () => {
+test('B21: a retry after a lost reply goes to the same queue and creates no second task', async () => {
   const clock = virtualClock();
   const queues = [1, 2, 3].map((id) => ({ name: queueName(id), queue: memoryTasks({ clock }) }));
   const queue = severalQueues(queues);
@@ -70,7 +70,7 @@ test('B21: a reply that is lost leads to the same queue again, and one task', as
   );
 });
 
-test('a queue that is down is not replaced by another, because the task may be in it', async () => {
+test('severalQueues does not fail over to another queue if a call fails', async () => {
   const clock = virtualClock();
   const queues = [1, 2].map((id) => ({ name: queueName(id), queue: memoryTasks({ clock }) }));
   const queue = severalQueues(queues);
@@ -82,7 +82,7 @@ test('a queue that is down is not replaced by another, because the task may be i
   );
 });
 
-test('the largest overhead counts, and the limits of the call are handed on', async () => {
+test('severalQueues reports the largest overheadBytes and passes the call limits to the queue', async () => {
   const seen: (CreateLimits | undefined)[] = [];
   const one = (overheadBytes: number): TaskQueue => ({
     overheadBytes,
@@ -101,7 +101,7 @@ test('the largest overhead counts, and the limits of the call are handed on', as
   assert.deepEqual(seen, [limits]);
 });
 
-test('no queue, and a name that comes twice, are refused at the start', () => {
+test('severalQueues rejects an empty list and duplicate queue names', () => {
   const queue = memoryTasks({ clock: virtualClock() });
   assert.throws(() => severalQueues([]), refusal('queues'));
   const twice = [

@@ -20,7 +20,7 @@ const delayed: Delayed = {
   },
 };
 
-test('B25: every byte and every attribute comes back, whatever they are', () => {
+test('B25: data and attributes survive encodeDelayed and decodeDelayed unchanged', () => {
   for (const data of [
     Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]),
     Buffer.from('{"name":"Łódź 日本 🚀"}'),
@@ -33,7 +33,7 @@ test('B25: every byte and every attribute comes back, whatever they are', () => 
   }
 });
 
-test('a view into a larger buffer is read as the view', () => {
+test('decodeDelayed respects the offset of a view into a larger buffer', () => {
   const bytes = encodeDelayed(delayed);
   const padded = Buffer.concat([Buffer.alloc(7, 9), bytes]);
   assert.deepEqual(
@@ -42,7 +42,7 @@ test('a view into a larger buffer is read as the view', () => {
   );
 });
 
-test('B39: bytes of another form are a permanent error', () => {
+test('B39: decodeDelayed throws PermanentError for a malformed task body', () => {
   const good = encodeDelayed(delayed);
   const withHeader = (header: string): Buffer => {
     const json = Buffer.from(header);
@@ -68,7 +68,7 @@ test('B39: bytes of another form are a permanent error', () => {
   }
 });
 
-test('a task says which ledger entry decides about it, and which payload holds its message', () => {
+test('a task body keeps its ledger entry and payload reference', () => {
   const entry = { id: 'e', generation: 'g' };
   assert.deepEqual(decodeDelayed(encodeDelayed({ ...delayed, entry })), { ...delayed, entry });
   const payload = { id: 'i', bytes: 7, digest: 'd' };
@@ -81,7 +81,7 @@ test('a task says which ledger entry decides about it, and which payload holds i
   });
 });
 
-test('a message without an entry or a payload is written as before, for a republisher of before', () => {
+test('a task without an entry or payload uses format version 1, which older republishers can read', () => {
   const { message: _message, ...header } = delayed;
   const json = Buffer.from(JSON.stringify(header));
   const bytes = encodeDelayed(delayed);
@@ -90,7 +90,7 @@ test('a message without an entry or a payload is written as before, for a republ
   assert.equal(encodeDelayed({ ...delayed, entry: { id: 'e', generation: 'g' } })[0], 2);
 });
 
-test('an envelope leaves out attributes that are many, and keeps those that say what the message is', () => {
+test("a task with a payload keeps only the toolkit's attributes if the attributes exceed 8 KiB", () => {
   const attributes = { dedupId: 'd', deliveredAfter: 't', traceparent: 'p', large: 'é'.repeat(4_100) };
   const payload = { id: 'i', bytes: 7, digest: 'd' };
   const body = encodeDelayed({ ...delayed, payload, message: { ...delayed.message, attributes } });
@@ -99,14 +99,14 @@ test('an envelope leaves out attributes that are many, and keeps those that say 
   assert.deepEqual(encodeDelayed(decodeDelayed(body)), body);
 });
 
-test('a hash that begins with underscores or ends with a hyphen is a name', () => {
+test('decodeDelayed accepts an entry or payload ID that starts with underscores and ends with a hyphen', () => {
   const id = `__${'x'.repeat(40)}-`;
   const named = { ...delayed, entry: { id, generation: 'g' }, payload: { id, bytes: 7, digest: 'd' } };
   const { entry, payload } = decodeDelayed(encodeDelayed(named));
   assert.deepEqual([entry?.id, payload?.id], [id, id]);
 });
 
-test('B39: an entry or a payload that is none is a permanent error', () => {
+test('B39: an invalid ledger entry or payload reference is rejected with UNREADABLE_TASK', () => {
   const payload = { id: 'i', bytes: 7, digest: 'd' };
   const entry = { id: 'e', generation: 'g' };
   for (const change of [
@@ -114,7 +114,7 @@ test('B39: an entry or a payload that is none is a permanent error', () => {
     { entry: 'e' },
     { entry: { ...entry, id: '' } },
     { entry: { id: 'e' } },
-    // A name that the store would not take is no name of ours, and would be tried again for ever.
+    // Firestore would reject these IDs on every retry, and the toolkit never generates them.
     ...['a/b', '.', '..', '__e__', 'x'.repeat(501)].map((id) => ({ entry: { ...entry, id } })),
     ...['a/b', '..', '__p__'].map((id) => ({ payload: { ...payload, id } })),
     { payload: 7 },
@@ -127,7 +127,7 @@ test('B39: an entry or a payload that is none is a permanent error', () => {
   }
 });
 
-test('a delivery is the same at every hop and due time, and another for every key, topic, attempt and generation', () => {
+test('deliveryOf ignores the hop and due time, but differs by key, topic, attempt and generation', () => {
   const delivery = deliveryOf(delayed);
   assert.equal(deliveryOf({ ...delayed, hop: 9, dueTimeMs: 1, scheduleTimeMs: 2 }), delivery);
   const others = [
@@ -140,7 +140,7 @@ test('a delivery is the same at every hop and due time, and another for every ke
   assert.equal(new Set([delivery, ...others]).size, others.length + 1);
 });
 
-test('a stored message without an ID, attributes or a publish time is a permanent error', () => {
+test('decodeDelayed throws PermanentError if a field of the stored message is invalid', () => {
   for (const change of [
     { id: undefined },
     { attributes: null },
@@ -158,7 +158,7 @@ test('a stored message without an ID, attributes or a publish time is a permanen
   }
 });
 
-test('B20: a name is legal, the same for a repeat, and another for every other key, topic, due time, attempt and hop', () => {
+test('B20: a task name is valid, repeatable, and unique per key, topic, due time, attempt and hop', () => {
   const { name } = taskFor(delayed);
   assert.match(name, /^[A-Za-z0-9_-]{1,500}$/);
   assert.equal(taskFor({ ...delayed, scheduleTimeMs: 1 }).name, name);
@@ -175,7 +175,7 @@ test('B20: a name is legal, the same for a repeat, and another for every other k
   for (const other of others) assert.match(other, /^[A-Za-z0-9_-]{1,500}$/);
 });
 
-test('B20: names of messages that follow each other have spread beginnings', () => {
+test('B20: the task names of consecutive keys have well-distributed first characters', () => {
   const beginnings = Array.from({ length: 64 }, (_, n) => taskFor({ ...delayed, key: String(n) }).name[0]);
   assert.ok(new Set(beginnings).size > 20);
 });
@@ -193,7 +193,7 @@ test('a header with `instantMs` is read, and its next hop is written with `dueTi
   assert.deepEqual(encodeDelayed(decodeDelayed(old)), current);
 });
 
-test('the header holds only the known fields, in the order of the first task or of a later hop', () => {
+test("the task header contains only known fields, in the order of the input's properties", () => {
   const first = {
     key: 'k',
     topic: 't',
@@ -217,7 +217,7 @@ test('the header holds only the known fields, in the order of the first task or 
   );
 });
 
-test('a fractional time is rounded up when it is written, and when a stored task has one', () => {
+test('fractional times are rounded up when a task is encoded or decoded', () => {
   const rounded = { ...delayed, dueTimeMs: 1_001, scheduleTimeMs: 1_001 };
   assert.deepEqual(taskFor({ ...delayed, dueTimeMs: 1_000.5, scheduleTimeMs: 1_000.5 }), taskFor(rounded));
   // The placeholder has the fraction's length, so the header's length stays valid.

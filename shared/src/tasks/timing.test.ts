@@ -5,7 +5,7 @@ import { agreedTime, LONGEST_HOP_MS, nextStep, REST_MS, scheduleTimeFor } from '
 const dueTimeMs = Date.UTC(2030, 0, 1);
 const DAY_MS = 86_400_000;
 
-test('L9 (a): the agreed time is that of the slower of two clocks, and none before Pub/Sub has named one', () => {
+test('L9 (a): agreedTime is the earlier of the local time and the latest real publish time', () => {
   let ownMs = dueTimeMs;
   const time = agreedTime({ now: () => ownMs });
   assert.equal(time.nowMs(), undefined);
@@ -20,7 +20,7 @@ test('L9 (a): the agreed time is that of the slower of two clocks, and none befo
   assert.equal(time.nowMs(), dueTimeMs - DAY_MS, 'nor does Pub/Sub’s');
 });
 
-test('L9 (b): a hop that wakes seconds before the due time makes the final task and neither waits nor fires', () => {
+test('L9 (b): an intermediate hop near or after the due time schedules the final task and never publishes', () => {
   for (const untilDueMs of [22_000, 5_000, 2_000, 1, 0, -1, -29_999, -30_000, -DAY_MS]) {
     const nowMs = dueTimeMs - untilDueMs;
     const step = nextStep({
@@ -34,7 +34,7 @@ test('L9 (b): a hop that wakes seconds before the due time makes the final task 
   }
 });
 
-test('a final task fires at its due time and not a millisecond before', () => {
+test('a final task publishes at its due time, and waits if it is up to 5 s early', () => {
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs }), { kind: 'publish' });
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - 1 }), { kind: 'wait', milliseconds: 1 });
@@ -44,7 +44,7 @@ test('a final task fires at its due time and not a millisecond before', () => {
   });
 });
 
-test('a final task that seems early by more than 5 s rests for 5 s before it goes back', () => {
+test('a final task that is more than 5 s early waits 5 s and is then rescheduled', () => {
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - REST_MS - 1 }), {
     kind: 'reschedule',
@@ -56,14 +56,14 @@ test('a final task that seems early by more than 5 s rests for 5 s before it goe
   });
 });
 
-test('a retry of a final task, whose schedule time has moved on, fires', () => {
+test('a retried final task publishes although its schedule time header is after the due time', () => {
   const late = dueTimeMs + 90_000;
   assert.deepEqual(nextStep({ dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: late, nowMs: late }), {
     kind: 'publish',
   });
 });
 
-test('a final task that the queue ran ahead of its time does not fire, whatever the local clock says', () => {
+test('a final task that the queue dispatched early is rescheduled, regardless of the local clock', () => {
   const forced = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs - 20_000 };
   assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs }), { kind: 'reschedule', restMs: REST_MS });
   assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs - 1 }), { kind: 'reschedule', restMs: REST_MS });
@@ -75,7 +75,7 @@ test('a final task that the queue ran ahead of its time does not fire, whatever 
   }
 });
 
-test('a schedule time in whole seconds, or none at all, does not make a final task a hop', () => {
+test('a final task publishes if its schedule time header is truncated to seconds or missing', () => {
   const odd = dueTimeMs + 999;
   assert.deepEqual(nextStep({ dueTimeMs: odd, scheduleTimeMs: odd, etaMs: dueTimeMs, nowMs: odd }), {
     kind: 'publish',
@@ -83,7 +83,7 @@ test('a schedule time in whole seconds, or none at all, does not make a final ta
   assert.deepEqual(nextStep({ dueTimeMs: odd, scheduleTimeMs: odd, nowMs: odd }), { kind: 'publish' });
 });
 
-test('B22: the longest hop leaves half a day to the 720 h that the service takes', () => {
+test('B22: a hop lasts at most 29.5 days, half a day less than the Cloud Tasks limit', () => {
   assert.equal(LONGEST_HOP_MS, 29.5 * DAY_MS);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS), dueTimeMs);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS - 1), dueTimeMs - 1);

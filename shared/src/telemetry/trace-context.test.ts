@@ -26,7 +26,7 @@ function active<Value>(work: () => Value, traceState?: string): Value {
   }
 }
 
-test('reads W3C trace context, and of Google’s client before it, because that published last', () => {
+test('remoteContext reads W3C trace context and prefers googclient_traceparent', () => {
   const expected = { traceId: TRACE, spanId: SPAN, traceFlags: 1, isRemote: true };
   assert.deepEqual(remoteContext({ traceparent: PARENT }), expected);
   assert.deepEqual(remoteContext({ googclient_traceparent: PARENT, traceparent: 'x' }), expected);
@@ -38,7 +38,7 @@ test('reads W3C trace context, and of Google’s client before it, because that 
   );
 });
 
-test('what is not valid counts as absent', () => {
+test('remoteContext ignores an invalid traceparent', () => {
   const values = [
     '',
     'x',
@@ -60,7 +60,7 @@ test('what is not valid counts as absent', () => {
   );
 });
 
-test('without a span the received context goes on, of Google’s client under the standard name', () => {
+test('without an active span, withTraceContext forwards the received context as traceparent', () => {
   assert.deepEqual(withTraceContext(outgoing({ a: '1' }), { googclient_traceparent: PARENT }).attributes, {
     a: '1',
     traceparent: PARENT,
@@ -71,7 +71,7 @@ test('without a span the received context goes on, of Google’s client under th
   assert.equal(withTraceContext(plain, {}), plain);
 });
 
-test('with a span its context replaces the received one, trace state and all', () => {
+test("withTraceContext replaces the received traceparent and tracestate with the active span's", () => {
   const received = { traceparent: PARENT, tracestate: 'old=1' };
   const sent = active(() => withTraceContext(outgoing({ ...received, a: '1' }), received), 'new=2');
   const traceparent = `00-${ACTIVE.traceId}-${ACTIVE.spanId}-01`;
@@ -80,7 +80,7 @@ test('with a span its context replaces the received one, trace state and all', (
   assert.deepEqual(without.attributes, { a: '1', traceparent });
 });
 
-test('context that the maker of a message wrote itself stays', () => {
+test("withTraceContext keeps a traceparent that the message's author set", () => {
   const own = outgoing({ traceparent: `00-${'9'.repeat(32)}-${SPAN}-01` });
   assert.equal(
     active(() => withTraceContext(own, { traceparent: PARENT })),
@@ -88,7 +88,7 @@ test('context that the maker of a message wrote itself stays', () => {
   );
 });
 
-test('without room the trace is left out: attributes, size, and an overlong trace state', () => {
+test('withTraceContext omits trace attributes that would exceed the attribute or byte limit', () => {
   const full = outgoing(Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`k${index}`, 'v'])));
   assert.equal(
     active(() => withTraceContext(full)),

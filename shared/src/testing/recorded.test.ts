@@ -17,7 +17,7 @@ function fileOf(t: TestContext, text: string): string {
   return file;
 }
 
-test('recorded messages reach the handler as they were, even one that no publisher of ours would send', async (t) => {
+test('recorded messages reach explore unchanged, apart from their dead-letter attributes', async (t) => {
   const lines = [
     { messageId: '7', data: '/wA=', orderingKey: 'k', attributes: { kind: 'a', deadLetterReason: 'BUG' } },
     { message: { attributes: { delay: 'soon' } } },
@@ -38,7 +38,7 @@ test('recorded messages reach the handler as they were, even one that no publish
   assert.deepEqual(seen[0], ['7', [255, 0], 'k', { kind: 'a' }]);
 });
 
-test('a file that is missing, empty or holds something else is refused with its line', (t) => {
+test('recorded rejects a missing, empty or malformed file, and names the invalid line', (t) => {
   assert.throws(() => recorded('no-such-file.jsonl'), /file is not readable/);
   assert.throws(() => recorded(fileOf(t, '\n')), /is empty/);
   assert.throws(
@@ -49,7 +49,7 @@ test('a file that is missing, empty or holds something else is refused with its 
     assert.throws(() => recorded(fileOf(t, line)), /line 1 of \S+ is not a message/);
 });
 
-test('reads an export of the desk as it was published, and a redacted one with its shape alone', async (t) => {
+test('recorded reads a Desk export, and a redacted export keeps only the structure of its messages', async (t) => {
   const world = deskWorld();
   const sent = [
     Buffer.from('{"to":["secret"],"card":4111,"paid":true}'),

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from '../virtual-clock.ts';
 import { pausable } from './pausable.ts';
 
-test('a clock that a late timer pauses again keeps the other late timers for the next resume', async () => {
+test('if an overdue timer pauses the clock again, the remaining timers wait for the next resume', async () => {
   const world = virtualClock();
   const clock = pausable(world);
   let fired = 0;

@@ -14,7 +14,7 @@ function started(plan: Partial<Plan> = {}) {
   const process = startProcess(clock, { lost, ...plan });
   const applied: string[] = [];
   const heard: string[] = [];
-  /** Applied after `milliseconds`, and what the process gets as its answer. */
+  /** Sends a request that is applied after `milliseconds`, and records its reply or error in `heard`. */
   const ask = (name: string, milliseconds = 0): Promise<void> =>
     process
       .call(name, async () => {
@@ -45,7 +45,7 @@ const faults: readonly (readonly [Fault, applied: number, heard: readonly string
 ];
 
 for (const [fault, atOnce, heard, later] of faults) {
-  test(`a request is applied and answered as its fault says: ${JSON.stringify(fault)}`, async () => {
+  test(`a simulated process applies a request and replies according to the fault ${JSON.stringify(fault)}`, async () => {
     const { clock, process, applied, heard: said, ask } = withFault(fault);
     void ask('write');
     await clock.advance(10);
@@ -55,7 +55,7 @@ for (const [fault, atOnce, heard, later] of faults) {
   });
 }
 
-test('a process that died gets no answer to what it had sent, which is applied, and sends nothing more', async () => {
+test('after a crash, requests in flight are applied, but the process gets no reply and sends nothing', async () => {
   const { clock, process, applied, heard, ask } = started();
   void ask('first', 10);
   process.crash();
@@ -68,7 +68,7 @@ test('a process that died gets no answer to what it had sent, which is applied, 
   assert.deepEqual(heard, [], 'a pause that ends wakes no dead process');
 });
 
-test('a process that died gets no error either', async () => {
+test('a crashed process does not receive the error of a failed request', async () => {
   const { clock, process, heard, ask } = started({ faultOf: () => ({ kind: 'reply lost' }) });
   void ask('write', 10);
   process.crash();
@@ -76,7 +76,7 @@ test('a process that died gets no error either', async () => {
   assert.deepEqual(heard, []);
 });
 
-test('a process that goes on after a pause gets replies and errors before its timers fire', async () => {
+test('after a pause, a process receives replies and errors before its overdue timers fire', async () => {
   const { clock, process, heard, ask } = started({
     faultOf: atCalls<Fault>({ 'bad 1': { kind: 'reply lost' } }),
   });
@@ -90,7 +90,7 @@ test('a process that goes on after a pause gets replies and errors before its ti
   assert.deepEqual(heard, ['good is answer 1', 'bad: the reply was lost', 'timer']);
 });
 
-test('a pause replaces the one before, and a cancelled timer stays silent', async () => {
+test('a second pause replaces the first, and a timer cancelled during the pause never fires', async () => {
   const { clock, process, heard } = started();
   process.clock.after(5, () => heard.push('timer'));
   const cancel = process.clock.after(6, () => heard.push('cancelled'));
@@ -104,7 +104,7 @@ test('a pause replaces the one before, and a cancelled timer stays silent', asyn
   assert.deepEqual(heard, ['timer']);
 });
 
-test('a process dies where the plan says, before a request or when it is applied, and reports it once', async () => {
+test("the plan's `dies` crashes a process before or after a request, and `died` is called once", async () => {
   for (const [place, requests] of [
     ['before write', []],
     ['after write', ['write']],
@@ -125,7 +125,7 @@ test('a process dies where the plan says, before a request or when it is applied
   }
 });
 
-test('at a place that is no request a process goes on, dies or waits', async () => {
+test('pass returns false at a planned crash point, and awake waits until a pause ends', async () => {
   const { clock, process } = started({ dies: (request) => request === 'abyss' });
   const heard: string[] = [];
   assert.equal(process.pass('bridge', 'before'), true);
@@ -141,7 +141,7 @@ test('at a place that is no request a process goes on, dies or waits', async () 
   assert.equal(heard.join(), 'awake');
 });
 
-test('a port’s methods are requests by name, and others are left alone', async () => {
+test('`through` turns the listed methods of a port into named requests and leaves the rest unchanged', async () => {
   const asked: string[] = [];
   const { process } = started({ faultOf: (request) => void asked.push(request) as undefined });
   const port = {
@@ -156,7 +156,7 @@ test('a port’s methods are requests by name, and others are left alone', async
   );
 });
 
-test('the slot of a process that died gets another process, at once or later, and has the dead one until then', async () => {
+test('supervise replaces a crashed process, immediately or after a delay', async () => {
   const clock = virtualClock();
   const start = (_slot: number, died: () => void) => startProcess(clock, { lost, died });
   const quick = supervise(2, start);

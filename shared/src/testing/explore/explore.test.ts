@@ -18,7 +18,7 @@ const mail = effect<Mail>();
 const messages = [{ data: { order: 1 }, dedupId: 'order-1' }];
 const keyOf = (message: Parameters<Handler>[0]): string => message.attributes['dedupId'] ?? message.id;
 
-/** Charges and mails, as most handlers do. */
+/** A typical handler, which charges a card and sends a mail. */
 const shop = {
   effects: { card, mail },
   handler: (given: { card: Card; mail: Mail }): Handler => {
@@ -33,7 +33,7 @@ const shop = {
 type Options<Given extends Effects> = Omit<ExploreOptions<'once', Given>, 'stage' | 'print' | 'messages'> &
   Readonly<{ messages?: readonly GivenMessage[] }>;
 
-/** What `explore` said, and how it failed. */
+/** Runs `explore` and returns its output and its error, if any. */
 async function explored<Given extends Effects = Record<never, never>>(
   options: Options<Given>,
 ): Promise<Readonly<{ said: string; failure: ExploreError | undefined }>> {
@@ -49,7 +49,7 @@ async function explored<Given extends Effects = Record<never, never>>(
   return { said: said.join('\n'), failure };
 }
 
-/** With the variable for the time of one call. */
+/** Sets the environment variable `EXPLORE` while `work` runs. */
 async function asked<Value>(name: string, work: () => Promise<Value>): Promise<Value> {
   process.env['EXPLORE'] = name;
   try {
@@ -59,7 +59,7 @@ async function asked<Value>(name: string, work: () => Promise<Value>): Promise<V
   }
 }
 
-test('a handler that keeps its promises is worth one line', async () => {
+test('explore prints a one-line summary if all invariants hold', async () => {
   const { said, failure } = await explored({
     ...shop,
     invariants: { charged: ({ effects }) => effects.card.applied.length === 1 },
@@ -88,7 +88,7 @@ const mailed = {
   mailed: ({ effects }: SeenOf<typeof shop.effects>) => effects.mail.applied.length <= 1,
 };
 
-test('the shortest run that breaks a promise is told line by line', async () => {
+test('explore reports the simplest failing run with a full trace', async () => {
   const { failure } = await explored({ ...shop, invariants: mailed });
   assert.equal(failure?.message, TWO_MAILS);
   assert.deepEqual(
@@ -97,7 +97,7 @@ test('the shortest run that breaks a promise is told line by line', async () => 
   );
 });
 
-test('the name of a case runs that case alone, a hundred times the same', async () => {
+test('EXPLORE replays only the named case, with the same trace every time', async () => {
   for (let times = 0; times < 100; times += 1) {
     const { failure } = await asked('once/complete#1=crash-before', () =>
       explored({ ...shop, invariants: mailed }),
@@ -106,7 +106,7 @@ test('the name of a case runs that case alone, a hundred times the same', async 
   }
 });
 
-test('a case that breaks nothing is printed with its run, and so is the run without a fault', async () => {
+test('replaying a passing case or "none" prints the trace of that run', async () => {
   const held = await asked('card.charge#1=error', () => explored(shop));
   assert.match(
     held.said,
@@ -116,7 +116,7 @@ test('a case that breaks nothing is printed with its run, and so is the run with
   assert.match(plain.said, /^explore once: none\n.*once\/claim[^✗]*ack → handled\nall invariants hold$/);
 });
 
-test('a step that does not come is said, and a name that is none is refused', async () => {
+test('EXPLORE reports a step that is never reached, and rejects a malformed case name', async () => {
   const { said } = await asked('card.charge#7=error', () => explored(shop));
   assert.match(said, /not every step of this case was reached$/);
   for (const name of ['once/claim', 'once/claim#1=fire', 'once/claim#0=error', ',']) {
@@ -128,7 +128,7 @@ test('a step that does not come is said, and a name that is none is refused', as
   }
 });
 
-test('what takes two faults is found at depth 2, and named by both', async () => {
+test('a bug that needs two faults is found only at depth 2, and the replay name lists both faults', async () => {
   type Sender = Readonly<{ send(): Promise<void> }>;
   const options = {
     effects: { primary: effect<Sender>({ optional: true }), fallback: effect<Sender>({ optional: true }) },
@@ -149,12 +149,12 @@ test('what takes two faults is found at depth 2, and named by both', async () =>
   assert.match(failure.message, /^Invariant "sent" failed with 2 faults: /);
 });
 
-test('more pairs than runs are drawn by the seed, and the line says so', async () => {
+test('if there are more cases than `runs`, explore samples them and prints the seed', async () => {
   const { said } = await explored({ ...shop, depth: 2, runs: 100, seed: 7 });
   assert.match(said, /^explore once: 100 of \d{3,} runs, sampled with seed 7, 5 steps, all invariants hold;/);
 });
 
-test('an effect of the run without a fault that another run leaves out is lost', async () => {
+test('a run that skips an effect of the fault-free run violates "nothing is lost"', async () => {
   const { failure } = await explored({
     effects: { mail },
     handler: (given) => async () => {
@@ -166,7 +166,7 @@ test('an effect of the run without a fault that another run leaves out is lost',
   assert.match(failure.message, /0 of 1 calls of mail\.send took effect\. \(message 1\)/);
 });
 
-test('a dead letter is no loss', async () => {
+test('a dead-lettered message does not count as lost', async () => {
   const { failure } = await explored({
     effects: { mail },
     handler: (given) => async () => {
@@ -183,7 +183,7 @@ test('a dead letter is no loss', async () => {
   assert.equal(failure, undefined);
 });
 
-test('a repeat that is published under another name is told', async () => {
+test('explore fails if a redelivery publishes a message with a different dedupId', async () => {
   const { failure } = await explored({
     handler:
       (_none, { publisher }) =>
@@ -196,7 +196,7 @@ test('a repeat that is published under another name is told', async () => {
   assert.equal(failure?.invariant, 'a repeat carries the dedupId of the first time');
 });
 
-test('a message that the handler returns is published once for each name, whatever fails', async () => {
+test('a message that the handler returns keeps one dedupId under every fault', async () => {
   const { failure } = await explored({
     handler: () => async (message) => ack('handled', [{ topic: 'out', data: message.data, attributes: {} }]),
     depth: 2,
@@ -209,13 +209,13 @@ test('a message that the handler returns is published once for each name, whatev
   assert.equal(failure, undefined);
 });
 
-test('a handler that never ends is told after an hour of virtual time', async () => {
+test('explore reports a handler that has not finished after an hour of virtual time', async () => {
   const { failure } = await explored({ handler: () => () => new Promise(() => {}) });
   assert.equal(failure?.invariant, 'everything ends within an hour');
   assert.match(failure.message, /even without a fault/);
 });
 
-test('a service that honours fencing tokens refuses the process that was too slow', async () => {
+test('an effect with fencedBy rejects the outdated fencing token of a stalled process', async () => {
   const charge = (fencedBy: boolean) =>
     explored({
       effects: {
@@ -240,7 +240,7 @@ test('a service that honours fencing tokens refuses the process that was too slo
   assert.match(failure.message, /an older token came after a newer one/);
 });
 
-test('a run with several messages shows those that the failure has to do with', async () => {
+test('a failure trace omits the messages that are unrelated to the failure', async () => {
   const { failure } = await explored({
     effects: { mail },
     handler: (given) => async (message) => {
@@ -258,7 +258,7 @@ for (const [what, waits] of [
   ['a clock of its own', () => Date.now()],
   ['a random number', () => Math.random()],
 ] as const) {
-  test(`a handler with ${what} is not deterministic, and the first step that differs is named`, async () => {
+  test(`explore reports NOT_DETERMINISTIC and the first differing step for a handler that uses ${what}`, async () => {
     const { failure } = await explored({
       effects: { mail },
       handler: (given) => async () => {
@@ -274,7 +274,7 @@ for (const [what, waits] of [
   });
 }
 
-test('what a process keeps in memory is gone when it dies, and not before', async () => {
+test("a simulated crash resets the handler's in-memory state", async () => {
   const { failure } = await explored({
     effects: { mail },
     handler(given) {
@@ -296,7 +296,7 @@ test('what a process keeps in memory is gone when it dies, and not before', asyn
   assert.match(failure?.message ?? '', /^Invariant "counted" failed with 1 fault: .*=crash-before /);
 });
 
-test('a handler waits on the clock that it is given, and its lease is renewed meanwhile', async () => {
+test('a handler can sleep on the provided clock without losing its lease', async () => {
   const { failure, said } = await explored({
     effects: { mail },
     handler:
@@ -320,7 +320,7 @@ test('an async invariant is awaited', async () => {
   assert.equal(failure?.message, TWO_MAILS);
 });
 
-test('a message that is published twice is one piece of work', async () => {
+test('two copies of an input message count as one unit of work', async () => {
   const { failure } = await explored({
     ...shop,
     messages: [...messages, ...messages],
@@ -329,7 +329,7 @@ test('a message that is published twice is one piece of work', async () => {
   assert.equal(failure, undefined);
 });
 
-test('nothing is lost when a fault changes which of two orders gets the last item', async () => {
+test('a fault that changes which of two orders gets the last item does not count as lost work', async () => {
   const stock = effect({
     fake() {
       let buyer: string | undefined;
@@ -347,7 +347,7 @@ test('nothing is lost when a fault changes which of two orders gets the last ite
   assert.equal(failure, undefined);
 });
 
-test('a random value is noticed where the trace has shortened it away', async () => {
+test('explore detects a random value even if it is truncated from the trace', async () => {
   const { failure } = await explored({
     effects: { mail },
     handler: (given) => async () => {
@@ -358,12 +358,12 @@ test('a random value is noticed where the trace has shortened it away', async ()
   assert.equal(failure?.code, 'NOT_DETERMINISTIC');
 });
 
-test('the fake timers of a test do not stop an exploration', async (t) => {
+test('explore works while the test has fake timers enabled', async (t) => {
   t.mock.timers.enable();
   assert.match((await explored(shop)).said, /all invariants hold/);
 });
 
-test('a handler in place of the function that makes it, and documents without a transaction, are refused', async () => {
+test('explore rejects a handler that is not a factory, and `documents` for a stage without transactions', async () => {
   const handler = (async () => ack()) as never;
   await assert.rejects(explored({ handler }), {
     name: 'ConfigError',
@@ -375,12 +375,12 @@ test('a handler in place of the function that makes it, and documents without a 
   });
 });
 
-test('the line of a success says when a message is a dead letter even without a fault', async () => {
+test('the summary counts the messages that are dead-lettered even without a fault', async () => {
   const { said } = await explored({ handler: () => () => Promise.reject(new PermanentError('BAD', 'bad')) });
   assert.match(said, /all invariants hold; messages given up even without a fault: 1$/);
 });
 
-test('the line of a success names a key that two messages share, and a repeat that no invariant judges', async () => {
+test('the summary warns about a shared idempotency key and an effect that can be applied twice', async () => {
   const { said } = await explored({
     ...shop,
     handler:
@@ -398,7 +398,7 @@ test('the line of a success names a key that two messages share, and a repeat th
   );
 });
 
-test('a forgotten await is named, and does not end the process of the test', async () => {
+test('explore reports a missing await without crashing the test process', async () => {
   const { failure } = await explored({
     ...shop,
     handler: (given) => async () => {
@@ -412,7 +412,7 @@ test('a forgotten await is named, and does not end the process of the test', asy
   );
 });
 
-test('a loop without an end is stopped and named', async () => {
+test('explore stops an endless loop and names the repeated call', async () => {
   const { failure } = await explored({
     ...shop,
     handler: (given) => async () => {
@@ -422,7 +422,7 @@ test('a loop without an end is stopped and named', async () => {
   assert.match(failure?.message ?? '', /mail.send was called 5000 times/);
 });
 
-test('arguments and answers of an effect are copies', async () => {
+test("an effect's arguments and results are copied, so later mutation does not change them", async () => {
   const fake = (row = { paid: 0 }) => ({ get: async () => row, note: async (_row: object) => {} });
   const { failure } = await explored({
     effects: { db: effect({ fake, reads: ['get'] }) },

@@ -1,6 +1,4 @@
-/**
- * Each stage with a handler that keeps its promises, and with one that does not.
- */
+/** Tests each `explore` stage with a correct handler and with a buggy handler. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { InboxHandler } from '../../dedup/inbox/run.ts';
@@ -28,7 +26,7 @@ const charging = ({ card: given }: { card: Card }): Handler => {
   };
 };
 
-/** How it failed; undefined where all invariants hold. */
+/** Returns the error of `explore`, or undefined if all invariants hold. */
 async function failureOf<Name extends StageName, Given extends Effects = Record<never, never>>(
   options: ExploreOptions<Name, Given>,
 ): Promise<ExploreError | undefined> {
@@ -47,7 +45,7 @@ const held = async <Name extends StageName, Given extends Effects = Record<never
 
 const orders = [1, 2].map((order) => ({ data: { order }, dedupId: `order-${order}` }));
 
-test('plain: a subscriber that charges under a key and acknowledges at the end holds', async () => {
+test('plain: a handler that uses an idempotency key and acks last passes all invariants', async () => {
   await held({
     stage: 'plain',
     effects: { card },
@@ -62,7 +60,7 @@ test('plain: a subscriber that charges under a key and acknowledges at the end h
   });
 });
 
-test('plain: one that acknowledges first loses the message with its process', async () => {
+test('plain: a handler that acks before its work loses the message in a crash', async () => {
   const failure = await failureOf({
     stage: 'plain',
     effects: { card },
@@ -87,7 +85,7 @@ const selling = (transactional: boolean) => (): InboxHandler<MemoryTransaction> 
   };
 };
 
-test('inbox: what is written through the transaction is written once, and its messages leave', async () => {
+test('inbox: transactional writes are applied once, and the returned messages are published', async () => {
   await held({
     stage: 'inbox',
     handler: selling(true),
@@ -99,7 +97,7 @@ test('inbox: what is written through the transaction is written once, and its me
   });
 });
 
-test('inbox: a count that a process keeps beside the transaction is wrong after a crash', async () => {
+test('inbox: a counter that is kept in memory outside the transaction breaks an invariant', async () => {
   const failure = await failureOf({
     stage: 'inbox',
     handler: selling(false),
@@ -120,7 +118,7 @@ const steps = {
     effects.card.applied.map(({ args }) => args[0]).join(' ') === 'step-1 step-2 step-3',
 };
 
-test('inOrder: the handler sees the numbers one after the other, whatever overtakes what', async () => {
+test('inOrder: the handler receives messages in sequence regardless of arrival order', async () => {
   await held({
     stage: 'inOrder',
     effects: { card },
@@ -130,7 +128,7 @@ test('inOrder: the handler sees the numbers one after the other, whatever overta
   });
 });
 
-test('plain: the same messages without the stage are out of order', async () => {
+test('plain: messages that arrive out of sequence break an ordering invariant', async () => {
   const handler =
     ({ card: given }: { card: Card }) =>
     async (message: Parameters<Handler>[0]) =>
@@ -145,7 +143,7 @@ test('plain: the same messages without the stage are out of order', async () => 
   assert.match(failure?.message ?? '', /^Invariant "inOrder" failed even without a fault/);
 });
 
-test('later: a message is handled when it is due, and not before', async () => {
+test('later: a delayed message is not handled before it is due', async () => {
   await held({
     stage: 'later',
     effects: { card },
@@ -155,7 +153,7 @@ test('later: a message is handled when it is due, and not before', async () => {
   });
 });
 
-test('later: a message with a scheduleKey has an entry, and its task is put back', async () => {
+test('later: a delayed message with a scheduleKey takes effect once under every fault', async () => {
   await held({
     stage: 'later',
     effects: { card },
@@ -165,7 +163,7 @@ test('later: a message with a scheduleKey has an entry, and its task is put back
   });
 });
 
-test('later: a republished message may come twice, so a handler without a key repeats', async () => {
+test('later: a handler without an idempotency key can repeat its effect', async () => {
   const failure = await failureOf({
     stage: 'later',
     effects: { card: effect<Card>() },
@@ -176,7 +174,7 @@ test('later: a republished message may come twice, so a handler without a key re
   assert.equal(failure?.invariant, 'once');
 });
 
-test('pipeline: later, in order and once hold together', async () => {
+test('pipeline: delay, ordering and deduplication together pass all invariants', async () => {
   await held({
     stage: 'pipeline',
     effects: { card },
@@ -198,7 +196,7 @@ const ordering = (isNamed: boolean) => (): OutboxHandler => {
   };
 };
 
-test('outbox: what is committed leaves, in the order of its numbers', async () => {
+test('outbox: a handler that passes an ID to reserve passes all invariants', async () => {
   await held({
     stage: 'outbox',
     handler: ordering(true),
@@ -207,7 +205,7 @@ test('outbox: what is committed leaves, in the order of its numbers', async () =
   });
 });
 
-test('outbox: a call that has no name of its own adds its message twice', async () => {
+test('outbox: a handler that passes no ID to reserve adds its message twice', async () => {
   const failure = await failureOf({
     stage: 'outbox',
     handler: ordering(false),
@@ -216,7 +214,7 @@ test('outbox: a call that has no name of its own adds its message twice', async 
   assert.equal(failure?.invariant, 'a repeat carries the dedupId of the first time');
 });
 
-test('later: a delay of days is explored, and each of its steps has a name that can be replayed', async () => {
+test('later: a 45-day delay can be explored, and every step name is valid in a replay', async () => {
   const { steps: names } = await explore({
     stage: 'later',
     effects: { card },
@@ -229,7 +227,7 @@ test('later: a delay of days is explored, and each of its steps has a name that 
   for (const step of names) assert.deepEqual(parseCase('name', `${step}=error`), [{ step, kind: 'error' }]);
 });
 
-test('inbox: documents can be given and listed, and changing what was read writes nothing', async () => {
+test('inbox: the handler starts from the initial documents, and invariants see the final documents', async () => {
   await held({
     stage: 'inbox',
     documents: { account: { balance: 5 }, offer: 'open' },
@@ -273,7 +271,7 @@ const billing =
   });
 const aJob = { stage: 'jobs', messages: orders.slice(0, 1), documents: { booked: 0 } } as const;
 
-test('jobs: a chain charges, books and publishes once', async () => {
+test('jobs: a chain of two jobs charges and books exactly once, and publishes its message', async () => {
   await held({
     ...aJob,
     effects: { card },
@@ -285,7 +283,7 @@ test('jobs: a chain charges, books and publishes once', async () => {
   });
 });
 
-test('jobs: a call without a key is repeated when the worker dies before its commit', async () => {
+test('jobs: an effect without an idempotency key is repeated if the worker crashes before its commit', async () => {
   const failure = await failureOf({
     ...aJob,
     effects: { card: effect<Card>() },
@@ -295,7 +293,7 @@ test('jobs: a call without a key is repeated when the worker dies before its com
   assert.equal(failure?.replay, 'jobs/commit#1@run1=crash-before');
 });
 
-test('jobs: a job without a second attempt dies with its worker, and its outcome says so', async () => {
+test('jobs: a worker crash turns a job with maxAttempts 1 into "dead job CRASHED"', async () => {
   const failure = await failureOf({
     ...aJob,
     effects: { card },
@@ -357,9 +355,9 @@ const aTrip = (
   },
 });
 
-test('saga: a seat is taken and paid for, or neither', () => held(aTrip()));
+test('saga: a correct saga both reserves and pays for a seat, or does neither', () => held(aTrip()));
 
-test('saga: a compensation that only a timeout calls for is explored', async () => {
+test('saga: explore finds a broken undo that runs only after a reply timeout', async () => {
   const failure = await failureOf(aTrip('undoes nothing'));
   assert.match(
     failure?.message ?? '',
@@ -367,7 +365,7 @@ test('saga: a compensation that only a timeout calls for is explored', async () 
   );
 });
 
-test('saga: a key for each attempt charges twice when the command is sent again', async () => {
+test('saga: an idempotency key that includes the attempt number charges twice after a resend', async () => {
   const failure = await failureOf(aTrip('a key for each attempt'));
   assert.match(
     failure?.message ?? '',
@@ -375,7 +373,7 @@ test('saga: a key for each attempt charges twice when the command is sent again'
   );
 });
 
-test('saga: a step without a participant, and a message that starts nothing, are refused', async () => {
+test('saga: explore rejects a step without a participant, and an input that is not a saga message', async () => {
   await assert.rejects(
     explore({ ...aTrip(), handler: () => ({ sagas: [trip] }) }),
     /participant of step seat is missing/,
@@ -383,7 +381,7 @@ test('saga: a step without a participant, and a message that starts nothing, are
   await assert.rejects(explore({ ...aTrip(), messages: orders }), /messages\[0\] is not a saga message/);
 });
 
-test('pull: a listener acknowledges by ack() alone, also after it has returned', async () => {
+test('pull: only ack() acknowledges a message, even if it is called after the listener returns', async () => {
   const pull = { stage: 'pull', effects: { card }, messages: orders.slice(0, 1) } as const;
   await held({
     ...pull,
@@ -393,7 +391,7 @@ test('pull: a listener acknowledges by ack() alone, also after it has returned',
   assert.match(failure?.message ?? '', /After one virtual hour, a message is not acknowledged/);
 });
 
-test('outbox: a document that a second transaction writes behind a mark is lost', async () => {
+test('outbox: a write in a separate transaction after a "seen" marker is reported as lost', async () => {
   const failure = await failureOf({
     stage: 'outbox',
     handler:
