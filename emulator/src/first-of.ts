@@ -1,4 +1,4 @@
-/** The first few of many in an order, for a page: without sorting, or keeping, all of them. */
+/** Returns the first `count` items in sort order, for example for a page, without sorting or storing all items. */
 export function firstOf<T>(
   items: Iterable<T>,
   count: number,

@@ -5,12 +5,12 @@ import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { freePort, freePorts } from './free-ports.ts';
 
-test('no port is given twice, whether they are asked for together or one after the other', async () => {
+test('freePorts never returns the same port twice, within a call or across calls', async () => {
   const ports = [...(await freePorts(100)), ...(await freePorts(100)), await freePort()];
   assert.equal(new Set(ports).size, 201);
 });
 
-test('servers can listen on them, and no system hands them out by itself', async (t) => {
+test('freePorts returns usable ports below the ephemeral port range', async (t) => {
   for (const port of await freePorts(3)) {
     assert.ok(port >= 1_024 && port < 32_768, String(port));
     const server = createServer().listen(port, '127.0.0.1');
@@ -19,9 +19,9 @@ test('servers can listen on them, and no system hands them out by itself', async
   }
 });
 
-test('another process is not given a port whose server has not started yet', async () => {
+test('freePort in another process skips a port that is reserved but not yet listening', async () => {
   const port = await freePort();
-  // The first draw of the other process is that very port.
+  // Force the other process to try the same port first.
   const program = `
     const { freePort } = await import(${JSON.stringify(new URL('./free-ports.ts', import.meta.url))});
     const [random, draws] = [Math.random, [${(port - 20_000 + 0.5) / 12_000}]];

@@ -1,17 +1,20 @@
 /**
- * Ports that no process uses, for servers that are told theirs before they start. They lie below those that systems hand
- * out by themselves (from 32,768 or 49,152 on), so no connection takes one before its server has it.
+ * Finds unused ports for servers that need their port number before they start. The ports are below the ephemeral range
+ * (which starts at 32,768 or 49,152), so an outgoing connection cannot take them.
  *
- * A server may need seconds to listen, and one that is restarted leaves its port free for a while. So a process reserves
- * each port that it is given by binding the UDP port of the same number, which no TCP server needs, and which the system
- * releases when the process ends. A program that knows nothing of this may still take the port: its server then says so.
+ * A server may take seconds to listen, and a restart leaves its port free for a while. A process therefore reserves
+ * each port by binding the UDP port with the same number. That does not affect TCP servers, and the OS releases it when
+ * the process exits. An unrelated program can still take the port, in which case the server reports the conflict.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { createServer } from 'node:net';
 
 const FIRST = 20_000;
 const COUNT = 12_000;
-/** Each reservation is an open file. Servers of older ports have long been listening, or have ended. */
+/**
+ * Each reservation uses a file descriptor, so the oldest are released. By then their servers are listening or have
+ * exited.
+ */
 const MOST_RESERVED = 256;
 
 const reserved: Socket[] = [];
@@ -34,7 +37,7 @@ export async function freePort(): Promise<number> {
   throw new Error(`no free port was found among ${COUNT} from ${FIRST} on`);
 }
 
-/** Undefined where this process or another has reserved the port. */
+/** Reserves the port. Returns undefined if this or another process has already reserved it. */
 export function reserve(port: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4').unref();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { createHeap, type HeapItem } from './heap.ts';
 
-/** A small generator of repeatable numbers (a linear congruence). */
+/** A seeded linear congruential generator, for repeatable random numbers. */
 function numbers(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
@@ -13,7 +13,7 @@ function numbers(seed: number): (below: number) => number {
 
 const item = (dueMs: number, sequence: number): HeapItem => ({ dueMs, sequence, place: -1 });
 
-test('gives items back by due time, and by sequence where that is equal, whatever is removed in between', () => {
+test('the heap orders items by due time and then by sequence, after any adds and removals', () => {
   for (let seed = 1; seed <= 50; seed += 1) {
     const next = numbers(seed);
     const heap = createHeap<HeapItem>();
@@ -36,7 +36,7 @@ test('gives items back by due time, and by sequence where that is equal, whateve
   }
 });
 
-test('ignores the removal of what it does not hold', () => {
+test('remove ignores an item that is not in the heap', () => {
   const heap = createHeap<HeapItem>();
   const held = item(1, 1);
   heap.add(held);
@@ -47,7 +47,7 @@ test('ignores the removal of what it does not hold', () => {
   assert.equal(heap.first(), undefined);
 });
 
-test('compares some dozens of times, not thousands, to add and take one of 100,000 items', () => {
+test('adding and removing an item in a heap of 100,000 takes a logarithmic number of comparisons', () => {
   let reads = 0;
   const counted = (dueMs: number, sequence: number): HeapItem => ({
     get dueMs() {
@@ -67,6 +67,6 @@ test('compares some dozens of times, not thousands, to add and take one of 100,0
     heap.remove(first);
     heap.add(counted(next(1e9), 100_000 + index));
   }
-  // Two comparisons a level going down, one going up, up to four reads each, over 17 levels.
+  // There are 17 levels. Each takes two comparisons going down and one going up, with up to four reads per comparison.
   assert.ok(reads / 1000 < 17 * 12, `${reads / 1000} reads per item`);
 });

@@ -1,13 +1,13 @@
 /**
- * A priority queue (binary heap) of items that know their place in it, so that adding, taking the first and removing
- * any one item cost O(log n). Items with the same due time leave in the order of `sequence`.
+ * A priority queue (binary heap) whose items store their own position, so adding or removing any item costs O(log n).
+ * Items with the same due time are ordered by `sequence`.
  */
 
 export type HeapItem = {
   /** Milliseconds since the epoch. Must not change while the item is in a heap. */
   dueMs: number;
   readonly sequence: number;
-  /** The place in the heap, -1 when in none. Written by the heap only. */
+  /** The item's index in the heap, or -1 if it is not in a heap. Only the heap writes this field. */
   place: number;
 };
 

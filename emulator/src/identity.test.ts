@@ -6,7 +6,7 @@ import { identity } from './identity.ts';
 const START = Date.UTC(2030, 0, 1);
 const clock = { now: () => START, after: () => () => {} };
 
-test('signs a token that its own public key verifies, with the claims that Google sends', () => {
+test("a token has Google's claims and verifies with the signer's public key", () => {
   const signer = identity(clock);
   const [header = '', payload = '', signature = ''] = signer
     .token({ audience: 'https://target.example', email: 'caller@p.iam.gserviceaccount.com' })
@@ -32,6 +32,6 @@ test('signs a token that its own public key verifies, with the claims that Googl
   });
 });
 
-test('two stacks have two keys', () => {
+test('each identity has its own signing key', () => {
   assert.notDeepEqual(identity(clock).jwks(), identity(clock).jwks());
 });

@@ -1,15 +1,15 @@
 /**
- * OIDC tokens as Google's push and task dispatchers send them, signed by a key of this stack's own. The key is made
- * when it is first needed and forgotten with the process; a program that verifies a token takes the public half from the
- * stack (`GET /oidc/jwks` on its control address), never from Google.
+ * Creates OIDC tokens like those that Google's push and task dispatchers send, signed with this stack's own key. The
+ * key is generated on first use and is not persisted. To verify a token, fetch the public key from the stack (`GET
+ * /oidc/jwks` on its control address), not from Google.
  */
 import { generateKeyPairSync, type JsonWebKey, type KeyObject, randomUUID, sign } from 'node:crypto';
 import type { Clock } from './clock.ts';
 
 export type Identity = Readonly<{
-  /** A token for the service account `email`, for one hour, as `Authorization: Bearer …` carries it. */
+  /** Returns a bearer token for the service account `email`, valid for one hour. */
   token(claims: Readonly<{ audience: string; email: string }>): string;
-  /** The public key, in the form of RFC 7517. */
+  /** Returns the public key as a JSON Web Key Set (RFC 7517). */
   jwks(): Readonly<{ keys: readonly JsonWebKey[] }>;
 }>;
 

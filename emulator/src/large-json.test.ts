@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { jsonPieces, parseLargeJson } from './large-json.ts';
 import { runAtOnce } from './steps.ts';
 
-test('the pieces are the text of JSON.stringify', () => {
+test('the chunks from jsonPieces concatenate to the output of JSON.stringify', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.array(fc.jsonValue()), (value, items) => {
       const text = [...jsonPieces({ value, absent: undefined, items: items.values() })].join('');
@@ -13,7 +13,7 @@ test('the pieces are the text of JSON.stringify', () => {
   );
 });
 
-test('a piece makes only the items that it holds', () => {
+test('jsonPieces reads only as many iterator items as the current chunk needs', () => {
   let made = 0;
   const items = Array.from({ length: 10_000 })
     .values()
@@ -22,13 +22,13 @@ test('a piece makes only the items that it holds', () => {
   assert.ok(made <= 256, `${made} items`);
 });
 
-test('pieces end also among items that are passed over', () => {
+test('jsonPieces still yields chunks during a long run of skipped items', () => {
   const pieces = [...jsonPieces([undefined, 1, ...Array.from({ length: 10_000 }), 2].values())];
   assert.equal(pieces.join(''), '[1,2]\n');
   assert.ok(pieces.length >= 5);
 });
 
-test('parsing member by member accepts and refuses what JSON.parse does', () => {
+test('parseLargeJson accepts and rejects the same inputs as JSON.parse', () => {
   const outcome = (parse: () => unknown): unknown => {
     try {
       return parse();
@@ -52,7 +52,7 @@ test('parsing member by member accepts and refuses what JSON.parse does', () => 
   );
 });
 
-test('an error in a member says where in the whole text that member begins', () => {
+test('a syntax error from parseLargeJson gives the byte offset of the invalid value', () => {
   assert.throws(() => runAtOnce(parseLargeJson(Buffer.from('[1, 2, 3, {"a" 1}]'), 10)), {
     name: 'SyntaxError',
     message: /^in the value at byte 10: /,

@@ -1,20 +1,20 @@
 /**
- * JSON that may be longer than the longest string of V8 (512 MB), as a saved state of a million messages is. It is written
- * in pieces and read from bytes. In what is written, an iterator stands for a list whose items are made one by one;
- * it gives undefined for an item that it passes over, so that a piece can end there.
+ * Writes and parses JSON that may exceed V8's maximum string length (512 MB), such as a saved state with a million
+ * messages. It is written in chunks and parsed from bytes. When writing, an iterator represents a lazily produced list.
+ * The iterator yields undefined for a skipped item, which lets a chunk end at that point.
  */
 import { isObject } from './edge/proto-json.ts';
 import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from './input/index.js';
 import type { Steps } from './steps.ts';
 
-/** Of text, what one piece gathers: a millisecond of work, and many times that while V8 marks a large heap. */
+/** The target length of a chunk. It takes about a millisecond to build, and much longer while V8 marks a large heap. */
 const PIECE = 32 * 1024;
-/** A piece also ends after so many tokens, which may be empty. */
+/** A chunk also ends after this many tokens, because tokens can be empty. */
 const TOKENS = 2_000;
-/** Values up to this many bytes go to JSON.parse as a whole. */
+/** Values up to this many bytes are parsed with a single JSON.parse call. */
 const WHOLE = 64 * 1024;
 
-/** The value with arrays for its iterators, which it uses up. Their items are plain already. */
+/** Returns the value with its iterators consumed into arrays. The iterators' items must already be plain data. */
 export function toPlain<T>(value: T): T {
   if (value instanceof Iterator) return value.filter((item) => item !== undefined).toArray() as T;
   if (Array.isArray(value)) return value.map(toPlain) as T;
@@ -22,7 +22,7 @@ export function toPlain<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toPlain(each)])) as T;
 }
 
-/** `JSON.stringify(toPlain(value))` and a line end, in pieces. */
+/** Yields `JSON.stringify(toPlain(value))` and a trailing newline, in chunks. */
 export function* jsonPieces(value: unknown): Generator<string> {
   let piece = '';
   let count = 0;
@@ -62,7 +62,10 @@ const [QUOTE, BACKSLASH, COMMA, COLON, OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE
   Buffer.from('"\\,:[]{}');
 const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(' \t\r\n'));
 
-/** `JSON.parse` of UTF-8 of any length: a long list or object is parsed member by member. Throws for invalid or deeply nested JSON. */
+/**
+ * Like `JSON.parse`, for UTF-8 bytes of any length. A large array or object is parsed one member at a time. Throws for
+ * invalid or too deeply nested JSON.
+ */
 export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
   if (bytes.length <= whole) return parseChecked(bytes);
   let at = 0;
@@ -122,7 +125,7 @@ function parseChecked(bytes: Buffer): unknown {
   return JSON.parse(bytes.toString());
 }
 
-/** V8 counts the position and the line of an error from `start`. */
+/** Adds `start` to syntax errors, because V8 reports positions and lines relative to the parsed slice. */
 function parseValue(bytes: Buffer, start: number, end: number): unknown {
   try {
     return parseChecked(bytes.subarray(start, end));
@@ -132,7 +135,9 @@ function parseValue(bytes: Buffer, start: number, end: number): unknown {
   }
 }
 
-/** The place of the separator or closing bracket behind the value that begins at `start`, or `limit` if that comes first. */
+/**
+ * Returns the offset of the separator or closing bracket after the value at `start`, or `limit` if that comes first.
+ */
 function endOfValue(bytes: Buffer, start: number, limit: number): number {
   const end = Math.min(limit, bytes.length);
   for (let at = start, depth = 0, inString = false; at < end; at += 1) {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { largeMap } from './large-map.ts';
 
-test('behaves as a Map across its segments, also under an open iterator', () => {
+test('largeMap behaves like a Map across segments, even if it changes during iteration', () => {
   const action = fc.tuple(fc.nat(20), fc.nat(9));
   fc.assert(
     fc.property(fc.array(action, { maxLength: 100, size: 'max' }), (actions) => {

@@ -1,9 +1,9 @@
 /**
- * A Map for millions of entries. V8 copies all of a Map or Set in one go when it doubles, which stalls the servers for
- * hundreds of milliseconds at that size. This one begins a new Map instead, and a look-up asks each of them in turn.
+ * A Map for millions of entries. V8 copies a whole Map or Set when it doubles, which stalls the servers for hundreds of
+ * milliseconds at that size. This map adds another Map as a segment instead, and a lookup checks each segment in turn.
  */
 
-/** As Map: in the order of insertion, and an iterator sees the changes that are made while it is read. */
+/** Like Map, it iterates in insertion order, and an iterator reflects changes made during iteration. */
 export type LargeMap<Key, Value> = Readonly<{
   get(key: Key): Value | undefined;
   has(key: Key): boolean;
@@ -13,15 +13,18 @@ export type LargeMap<Key, Value> = Readonly<{
   clear(): void;
   size(): number;
   values(): IteratorObject<Value>;
-  /** The values, many times faster than by the iterator. */
+  /** Returns the values. This is many times faster than using the iterator. */
   toArray(): Value[];
 }>;
 
-/** A power of two, as V8's tables are: the last doubling copies half as many entries, and a million need eight Maps. */
+/**
+ * A power of two, like V8's table sizes. The last doubling copies half this many entries, and a million entries need
+ * eight segments.
+ */
 const SEGMENT_SIZE = 2 ** 17;
 
 export function largeMap<Key, Value>(segmentSize = SEGMENT_SIZE): LargeMap<Key, Value> {
-  /** New keys go here. No other segment is empty. */
+  /** The segment that receives new keys. Only this segment may be empty. */
   let last = new Map<Key, Value>();
   const segments = new Set([last]);
   let size = 0;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loopbackLookup, remoteTarget } from './loopback.ts';
 
-test('knows an address of this machine by its number, however it is written', () => {
+test('remoteTarget accepts loopback IP addresses in any notation and rejects other IP addresses', () => {
   for (const url of [
     'http://127.0.0.1:1/',
     'http://127.8.8.8/',
@@ -26,14 +26,14 @@ test('knows an address of this machine by its number, however it is written', ()
   }
 });
 
-test('a name is judged by what it resolves to', async () => {
+test('loopbackLookup accepts a host name only if it resolves to loopback addresses', async () => {
   const resolved = (name: string, all: boolean) =>
     new Promise((resolve) => {
       loopbackLookup(name, { all }, (error, address) => resolve(error?.message ?? address));
     });
   assert.ok(['127.0.0.1', '::1'].includes(String(await resolved('localhost', false))));
   assert.ok(Array.isArray(await resolved('localhost', true)));
-  // A number is its own answer, as a name server’s would be.
+  // An IP address resolves to itself, which stands in for a DNS response here.
   assert.match(
     String(await resolved('192.0.2.1', false)),
     /^192\.0\.2\.1 \(192\.0\.2\.1\) is not an address/,

@@ -1,7 +1,7 @@
 /**
- * The addresses of this machine itself. What the stack sends on its own, pushes and tasks, goes to these alone unless it
- * is configured otherwise: a client that may publish or create a task could use it to reach what the machine reaches. The name
- * is judged by what it resolves to when the connection is made.
+ * Restricts the stack's outgoing requests, such as pushes and tasks, to loopback addresses unless configured otherwise.
+ * Without this, a client that can publish or create a task could reach any host that the machine can reach. A host name
+ * is checked by the addresses that it resolves to at connection time.
  */
 import { lookup, type LookupAddress } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
@@ -14,13 +14,16 @@ LOOPBACK.addSubnet('::ffff:127.0.0.0', 104, 'ipv6');
 const isLoopback = (address: string): boolean =>
   LOOPBACK.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
-/** Why nothing is sent there, where that shows without a look at names. */
+/**
+ * Returns an error message if the URL's host is a non-loopback IP address. Host names are checked later, by
+ * `loopbackLookup`.
+ */
 export function remoteTarget({ hostname }: URL): string | undefined {
   const address = hostname.replace(/^\[|\]$/g, '');
   return isIP(address) === 0 || isLoopback(address) ? undefined : refusal(hostname);
 }
 
-/** Resolves a name, and fails where one of its addresses is not this machine's own. */
+/** A DNS lookup that fails if any resolved address is not a loopback address. */
 export const loopbackLookup: LookupFunction = (hostname, options, callback) => {
   lookup(hostname, { ...options, all: true }, (error, addresses: LookupAddress[]) => {
     if (error !== null) return callback(error, []);

@@ -1,4 +1,4 @@
-/** A clock for tests that is frozen until it is moved, and then runs what became due in order. */
+/** A test clock that only moves when `advance` is called, which runs the due timers in order. */
 import type { Clock } from './clock.ts';
 
 export type ManualClock = Clock & Readonly<{ advance(milliseconds: number): void; timers(): number }>;

@@ -7,7 +7,7 @@ import { movableClock } from './movable-clock.ts';
 const START = Date.UTC(2030, 0, 1);
 const DAY_MS = 86_400_000;
 
-/** Real time that a test moves by hand. */
+/** A fake real-time clock that the test advances with `pass`. */
 function handClock(): Clock & { pass(milliseconds: number): void } {
   let time = START;
   const timers = new Set<{ at: number; callback: () => void }>();
@@ -30,7 +30,7 @@ function handClock(): Clock & { pass(milliseconds: number): void } {
 
 const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-test('runs with real time until it is frozen', () => {
+test('the clock follows real time and fires timers in order by default', () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   const fired: string[] = [];
@@ -42,7 +42,7 @@ test('runs with real time until it is frozen', () => {
   assert.deepEqual(fired, ['a', 'b']);
 });
 
-test('shows one time while it is frozen, and goes on from there', () => {
+test('freeze stops the time, and resume continues from the frozen time', () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   let fired = 0;
@@ -57,7 +57,7 @@ test('shows one time while it is frozen, and goes on from there', () => {
   assert.deepEqual([clock.now() - START, fired], [10, 1]);
 });
 
-test('fires what falls due on the way in order, each at its own time, and what that causes', async () => {
+test('advance fires due timers in order at their own times, including timers that they set', async () => {
   const clock = movableClock(settled, handClock());
   clock.freeze();
   const fired: (readonly [string, number])[] = [];
@@ -78,7 +78,7 @@ test('fires what falls due on the way in order, each at its own time, and what t
   assert.equal(clock.now() - START, 2 * DAY_MS);
 });
 
-test('awaits what follows from one time before the next', async () => {
+test('advance waits for the work of one timer to settle before it fires a later timer', async () => {
   let busy = 0;
   const waits: number[] = [];
   const clock = movableClock(async () => {
@@ -102,7 +102,7 @@ test('awaits what follows from one time before the next', async () => {
   assert.ok(waits.includes(1));
 });
 
-test('a cancelled timer does not fire, also when it is cancelled on the way', async () => {
+test('a timer that is cancelled during advance does not fire', async () => {
   const clock = movableClock(settled, handClock());
   clock.freeze();
   let fired = 0;
@@ -112,7 +112,7 @@ test('a cancelled timer does not fire, also when it is cancelled on the way', as
   assert.equal(fired, 0);
 });
 
-test('while it runs in real time it can be moved too, and then goes on', async () => {
+test('advance works on a running clock, which then continues in real time', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   let fired = 0;
@@ -124,7 +124,7 @@ test('while it runs in real time it can be moved too, and then goes on', async (
   assert.deepEqual([fired, clock.now() - START], [2, DAY_MS + 50]);
 });
 
-test('may be frozen and resumed while it is being moved', async () => {
+test('freeze and resume calls during advance take effect afterwards', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   clock.after(1, () => clock.freeze());
@@ -137,14 +137,14 @@ test('may be frozen and resumed while it is being moved', async () => {
   assert.deepEqual([clock.isFrozen(), clock.now() - START], [false, 25]);
 });
 
-test('moves that overlap are made one after the other', async () => {
+test('concurrent advance calls run one after the other', async () => {
   const clock = movableClock(settled, handClock());
   clock.freeze();
   await Promise.all([clock.advance(100), clock.advance(50)]);
   assert.equal(clock.now() - START, 150);
 });
 
-test('runUntilIdle stops at the last timer, and at its limit when there is always another', async () => {
+test('runUntilIdle stops at the last timer, or at its limit if timers keep being added', async () => {
   const clock = movableClock(settled, handClock());
   clock.freeze();
   clock.after(5, () => {});
@@ -155,7 +155,7 @@ test('runUntilIdle stops at the last timer, and at its limit when there is alway
   assert.equal(await clock.runUntilIdle(10_000), 10);
 });
 
-test('a move that fails leaves the clock as it was before: running or frozen', async () => {
+test('a running clock keeps running after advance fails', async () => {
   const real = handClock();
   const clock = movableClock(() => Promise.reject(new Error('busy')), real);
   await assert.rejects(clock.advance(10), /busy/);
@@ -164,7 +164,7 @@ test('a move that fails leaves the clock as it was before: running or frozen', a
   assert.equal(clock.now() - before, 7);
 });
 
-test('property: however it is moved, timers fire in order of their times and never early', async () => {
+test('property: timers fire in time order and never early, for any sequence of clock operations', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('after' as const), ms: fc.integer({ min: 0, max: 50 }) }),
     fc.record({ kind: fc.constant('advance' as const), ms: fc.integer({ min: 0, max: 40 }) }),
@@ -198,7 +198,7 @@ test('property: however it is moved, timers fire in order of their times and nev
 });
 
 for (const frozen of [false, true]) {
-  test(`starts at a later time without firing what falls due on the way (${frozen ? 'frozen' : 'real'})`, async () => {
+  test(`startAt jumps forward without firing the skipped timers (${frozen ? 'frozen' : 'real'})`, async () => {
     const real = handClock();
     const clock = movableClock(settled, real);
     const fired: string[] = [];
@@ -218,7 +218,7 @@ for (const frozen of [false, true]) {
   });
 }
 
-test('is where it was when what should start there fails', async () => {
+test('startAt restores the previous time if its callback throws', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   let fired = 0;
@@ -232,7 +232,7 @@ test('is where it was when what should start there fails', async () => {
   assert.deepEqual([clock.now(), fired], [START + 10, 1]);
 });
 
-test('a start ends the move in progress and those that wait', async () => {
+test('startAt rejects both the running and the queued advance calls', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   let fired = 0;

@@ -1,10 +1,9 @@
 /**
- * A clock that runs with real time, and can be frozen, resumed and moved forward.
+ * A clock that follows real time and can be frozen, resumed and moved forward. It never goes back.
  *
- * Moving fires every timer that falls due on the way, in order, each at its own time; what follows from one
- * (`settled`) is awaited before the next fires, so that a chain of consequences comes out as it would in real time.
- * While it is being moved, real time adds nothing. It never goes back. A state that is loaded starts at a time of its
- * own: the clock goes there without firing anything, and the move in progress ends.
+ * A move fires the due timers in order, each at its own time. It awaits `settled` between timers, so chains of effects
+ * happen as they would in real time. Real time is paused during a move. Loading a state jumps to that state's time
+ * without firing timers, and ends any move in progress.
  */
 import { createHeap, type HeapItem } from './heap.ts';
 import { type Cancel, type Clock, type Move, type Moves, systemClock } from './clock.ts';
@@ -14,41 +13,43 @@ export type MovableClock = Clock &
     moves: Moves;
     isFrozen(): boolean;
     freeze(): void;
-    /** Goes on in real time from where it stands. */
+    /** Continues in real time from the current time. */
     resume(): void;
-    /** Moves `milliseconds` forward. Moves that overlap are made one after the other. Answers how many timers fired. */
+    /**
+     * Moves the clock forward and returns the number of timers that fired. Concurrent moves run one after the other.
+     */
     advance(milliseconds: number): Promise<number>;
     /**
-     * Moves from timer to timer until none is left, or the next is more than `limitMs` from the start.
-     * Answers how many fired.
+     * Fires timers until none is left or the next is more than `limitMs` after the start. Returns the number of timers
+     * that fired.
      */
     runUntilIdle(limitMs: number): Promise<number>;
     /** When the earliest timer is due; undefined when there is none. */
     nextDueMs(): number | undefined;
     /**
-     * Goes to `time` when that is later than now, firing nothing on the way, and runs `act` there, which replaces what
-     * had set the timers. When `act` throws, the clock is where it was, and this rejects with its error. Moves in
-     * progress or waiting reject; resolves when they have ended.
+     * Jumps to `time`, if it is in the future, without firing timers. Then runs `act`, which replaces the state that
+     * set those timers. If `act` throws, the time is restored and the promise rejects with that error. Running and
+     * queued moves are rejected, and the promise resolves when they have ended.
      */
     startAt(time: number, act: () => void): Promise<void>;
-    /** Drops every timer: for the end of the stack. */
+    /** Cancels all timers. Called when the stack shuts down. */
     close(): void;
   }>;
 
 type Timer = HeapItem & { readonly callback: () => void };
 
-/** `settled` resolves when nothing is in flight that a further step could overtake. */
+/** `settled` must resolve when no work is in flight that the next timer could overtake. */
 export function movableClock(settled: () => Promise<void>, real: Clock = systemClock()): MovableClock {
   const timers = createHeap<Timer>();
   let sequence = 0;
-  /** In real time: what is added to the real clock. Frozen: undefined, and `stands` is the time. */
+  /** The offset from the real clock while running. It is undefined while stopped, and `stands` then holds the time. */
   let offset: number | undefined = 0;
   let stands = 0;
   let disarm: Cancel = () => {};
   let moves: Promise<unknown> = Promise.resolve();
   let moving: Move | undefined;
   let wantsFrozen = false;
-  /** How often the clock was started elsewhere: a move belongs to the time in which it was asked for. */
+  /** Counts successful `startAt` calls. A move fails if this count has changed since the move was requested. */
   let starts = 0;
 
   const now = (): number => (offset === undefined ? stands : real.now() + offset);
@@ -58,7 +59,7 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
     timer.callback();
   }
 
-  /** In real time one real timer stands for the earliest of ours. */
+  /** While the clock runs, keeps one real timer set for the earliest pending timer. */
   function arm(): void {
     disarm();
     disarm = () => {};
@@ -80,7 +81,10 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
     arm();
   }
 
-  /** One move at a time, with real time stopped, and the mode as it was afterwards. */
+  /**
+   * Queues a move. Moves run one at a time with real time paused, and the clock then returns to its running or frozen
+   * mode.
+   */
   function move(
     end: (start: number) => number,
     isOver: (due: number, end: number) => boolean,
@@ -109,14 +113,14 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
           stands = Math.max(stands, due.dueMs);
           fire(due);
           fired += 1;
-          // Timers of one time fire together.
+          // Timers with the same due time fire without waiting in between.
           if ((timers.first()?.dueMs ?? Number.POSITIVE_INFINITY) > stands) await settled();
           assertSameStart();
         }
         if (toEnd) stands = Math.max(stands, target);
       } finally {
         moving = undefined;
-        // It may have been frozen or resumed while it was being moved.
+        // `freeze` or `resume` may have been called during the move.
         if (!wantsFrozen) goOn();
         for (const act of ended) act();
       }

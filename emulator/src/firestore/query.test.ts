@@ -30,7 +30,7 @@ describe('queries', () => {
 
   const rows = (): Query => db.collection('rows');
 
-  test('filter by equality, over numbers of both kinds, nested fields and null', async () => {
+  test('equality filters match integers and doubles, nested fields, null and NaN', async () => {
     assert.deepEqual(await ids(rows().where('n', '==', 2)), ['b', 'c']);
     assert.deepEqual(await ids(rows().where('place.city', '==', 'Rome')), ['b']);
     assert.deepEqual(await ids(rows().where('place', '==', {})), ['c']);
@@ -40,7 +40,7 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().where('maybe', '!=', Number.NaN)), ['c']);
   });
 
-  test('filter by ranges within a type, and order by the field though the query does not say so', async () => {
+  test("a range filter matches only its operand's type and implicitly orders by its field", async () => {
     assert.deepEqual(await ids(rows().where('n', '>', 0)), ['a', 'b', 'c']);
     assert.deepEqual(await ids(rows().where('n', '>=', 2)), ['b', 'c']);
     assert.deepEqual(await ids(rows().where('n', '<=', 1)), ['d', 'a']);
@@ -49,7 +49,7 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().where('n', '!=', 2)), ['f', 'd', 'a', 'e']);
   });
 
-  test('find NaN in no range, and nothing in a range that begins or ends with it', async () => {
+  test('range filters never match NaN, and a range with a NaN bound matches nothing', async () => {
     for (const operator of ['<', '<=', '>', '>='] as const) {
       const found = await ids(rows().where('n', operator, 0));
       assert.ok(!found.includes('f'), `${operator} 0 found ${found.join()}`);
@@ -69,7 +69,7 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().orderBy('n').limit(2)), ['f', 'd'], 'it is the first of the numbers');
   });
 
-  test('sort the numeric IDs of imports by number, before all others', async () => {
+  test('numeric IDs such as `__id7__` sort by number and before all other IDs', async () => {
     const imported = db.collection('imported');
     const names = [
       '__id-9223372036854775808__',
@@ -105,7 +105,7 @@ describe('queries', () => {
     await assert.rejects(db.doc('__id7__/a').set({ n: 1 }), { code: 3 }, 'a collection has no number');
   });
 
-  test('filter by lists', async () => {
+  test('in, not-in, array-contains and array-contains-any return the matching documents', async () => {
     assert.deepEqual(await ids(rows().where('n', 'in', [1, 'text', 99])), ['a', 'e']);
     assert.deepEqual(await ids(rows().where('n', 'not-in', [1, 2])), ['f', 'd', 'e']);
     assert.deepEqual(await ids(rows().where('tags', 'array-contains', 'y')), ['a', 'b']);
@@ -113,14 +113,14 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().where('tags', '==', ['x', 'y'])), ['a']);
   });
 
-  test('find neither null nor NaN in a list of alternatives, but inside of values', async () => {
+  test('in and array-contains-any ignore null and NaN operands unless they are nested in a value', async () => {
     const list = [null, Number.NaN, 1];
     assert.deepEqual(await ids(rows().where('maybe', 'in', list)), ['c']);
     assert.deepEqual(await ids(rows().where('tags', 'array-contains-any', [null, Number.NaN, 'x'])), ['a']);
     assert.deepEqual(await ids(rows().where('tags', 'in', [['z', null]])), ['d']);
   });
 
-  test('combine filters with nested and/or', async () => {
+  test('nested AND and OR filters return the matching documents', async () => {
     const filter = Filter.or(
       Filter.and(Filter.where('both', '==', 1), Filter.where('tags', 'array-contains', 'x')),
       Filter.and(
@@ -131,14 +131,14 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().where(filter)), ['a', 'b', 'd']);
   });
 
-  test('order by several fields in both directions, leaving out documents without them', async () => {
+  test('orderBy supports several fields and directions and omits documents that lack a field', async () => {
     assert.deepEqual(await ids(rows().orderBy('both').orderBy('n', 'desc')), ['c', 'a', 'b', 'd']);
     assert.deepEqual(await ids(rows().orderBy('both', 'desc').orderBy('n')), ['d', 'b', 'a', 'c']);
     assert.deepEqual(await ids(rows().orderBy('n', 'desc')), ['e', 'c', 'b', 'a', 'd', 'f']);
     assert.deepEqual(await ids(rows().orderBy('__name__', 'desc')), ['f', 'e', 'd', 'c', 'b', 'a']);
   });
 
-  test('page with cursors, limits and offsets', async () => {
+  test('cursors, limits and offsets select the expected part of an ordered result', async () => {
     const ordered = rows().orderBy('both').orderBy('n');
     assert.deepEqual(await ids(ordered), ['a', 'c', 'd', 'b']);
     assert.deepEqual(await ids(ordered.startAt(1, 2)), ['c', 'd', 'b']);
@@ -154,18 +154,18 @@ describe('queries', () => {
     assert.deepEqual(await ids(rows().orderBy('__name__').startAfter('b').limit(2)), ['c', 'd']);
   });
 
-  test('compare the names of documents', async () => {
+  test('filters on the document ID support ranges and `in`', async () => {
     const name = FieldPath.documentId();
     assert.deepEqual(await ids(rows().where(name, '>', 'c').where(name, '<=', 'e')), ['d', 'e']);
     assert.deepEqual(await ids(rows().where(name, 'in', ['a', 'zz'])), ['a']);
   });
 
-  test('look into collection groups, one collection, or below one document', async () => {
+  test('a query can target a collection group or a subcollection', async () => {
     assert.deepEqual(await ids(db.collectionGroup('rows').where('n', '>=', 2)), ['b', 'c', 'g', 'h']);
     assert.deepEqual(await ids(db.collection('rows/a/rows')), ['h']);
   });
 
-  test('project fields', async () => {
+  test('select and fieldMask return only the named fields', async () => {
     const [doc] = (await rows().where('n', '==', 1).select('place.city', 'missing').get()).docs;
     assert.deepEqual(doc?.data(), { place: { city: 'Bern' } });
     const [bare] = (await rows().where('n', '==', 1).select().get()).docs;
@@ -174,7 +174,7 @@ describe('queries', () => {
     assert.deepEqual(masked?.data(), { n: 1 });
   });
 
-  test('order values of all types as the service documents it', async () => {
+  test('orderBy sorts values of different types in the documented order', async () => {
     const inOrder = [
       null,
       false,
@@ -208,7 +208,7 @@ describe('queries', () => {
       { b: 0 },
     ];
     const batch = db.batch();
-    // Written in an order that is neither this one nor that of the names.
+    // The document IDs are shuffled, so that their order differs from the order of the values.
     for (const [i, value] of inOrder.entries()) batch.set(db.doc(`types/${(i * 7) % 30}`), { value, i });
     await batch.commit();
     const found = await db.collection('types').orderBy('value').get();
@@ -218,7 +218,7 @@ describe('queries', () => {
     );
   });
 
-  test('refuse what is not handled, by name', async () => {
+  test('rejects invalid filter and order combinations with an error that names the problem', async () => {
     await assert.rejects(
       rows()
         .where(
@@ -244,7 +244,7 @@ describe('queries', () => {
     await assert.rejects(past, /FAILED_PRECONDITION.*too old/s);
   });
 
-  test('find the first of 10,000 documents within milliseconds of CPU time', async () => {
+  test('a limited query on 10,000 documents takes under 50 ms of CPU time', async () => {
     for (let part = 0; part < 20; part++) {
       const batch = db.batch();
       for (let i = 0; i < 500; i++) batch.set(db.doc(`many/${part}-${i}`), { n: i % 100 });
@@ -262,7 +262,7 @@ describe('queries', () => {
       times.push(took);
     }
     const median = times.sort((a, b) => a - b)[7] ?? Number.NaN;
-    // A few milliseconds; to look at every document takes more.
+    // With an index, the query takes a few milliseconds. A full scan takes longer.
     assert.ok(median < 50, `the median is ${median} ms`);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * A query as it was asked, read from the wire: where it looks, what it filters, its full order with the fields
- * that the service adds, its cursors and bounds. Anything that is not handled here is refused by name.
+ * Parses a wire query into its scope, filter, cursors, limits and complete order, including the order fields that the
+ * service adds implicitly. An unsupported feature is rejected with an error that names it.
  */
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { Order } from './entries.ts';
@@ -28,7 +28,7 @@ export type WireQuery = Readonly<{
 export type Scope = Readonly<{
   /** The parent's path below `/documents`: empty for the root. */
   parent: string;
-  /** Empty: every collection directly below the parent, or anywhere below it with allDescendants. */
+  /** If empty, the scope is every collection directly below the parent, or at any depth with `allDescendants`. */
   collectionId: string;
   allDescendants: boolean;
 }>;
@@ -37,19 +37,19 @@ export type Cursor = Readonly<{ values: readonly Value[]; before: boolean }>;
 export type Query = Readonly<{
   scope: Scope;
   filter: Filter | undefined;
-  /** Complete: ends with `__name__`, so no two documents are equal. */
+  /** The complete order. It ends with `__name__`, so no two documents tie. */
   orders: readonly Order[];
   start: Cursor | undefined;
   end: Cursor | undefined;
   offset: number;
   limit: number;
-  /** What is looked for among the documents that all the above finds. */
+  /** The vector search to run on the documents that the fields above select. */
   nearest: Nearest | undefined;
-  /** Undefined: all fields. */
+  /** The fields to return. Undefined means all fields. */
   select: readonly FieldPath[] | undefined;
 }>;
 
-/** Throws INVALID_ARGUMENT for what is not allowed, UNIMPLEMENTED for what this server does not do. */
+/** Throws INVALID_ARGUMENT for an invalid query, and UNIMPLEMENTED for a query that this emulator does not support. */
 export function parseQuery(wire: WireQuery, parent: string, database: string): Query {
   const filter = wire.where === null ? undefined : parseFilter(wire.where);
   const orders = completeOrders(wire.orderBy.map(parseOrder), filter);
@@ -69,7 +69,7 @@ export function parseQuery(wire: WireQuery, parent: string, database: string): Q
   };
 }
 
-/** Throws INVALID_ARGUMENT for a method that does not search vectors. */
+/** Throws INVALID_ARGUMENT if the query has a vector search. Called by methods that do not support vector search. */
 export function refuseNearest({ nearest }: Query, method: string): void {
   if (nearest !== undefined) throw invalidArgument(`${method} does not take find_nearest`);
 }
@@ -90,7 +90,7 @@ function parseOrder({ field, direction }: WireQuery['orderBy'][number]): Order {
   throw invalidArgument(`the direction ${direction} of ${formatFieldPath(path)} is not known`);
 }
 
-/** Adds the fields of inequalities by name, then `__name__`, in the direction of the last order given. */
+/** Appends the inequality fields sorted by name, then `__name__`. They use the direction of the last explicit order. */
 function completeOrders(asked: readonly Order[], filter: Filter | undefined): readonly Order[] {
   const sign = asked.at(-1)?.sign ?? 1;
   const known = new Set(asked.map(({ path }) => formatFieldPath(path)));

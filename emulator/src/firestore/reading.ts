@@ -1,17 +1,20 @@
-/** What a read of a database asks for. */
+/** Types that describe a database read. */
 import type { View } from './documents.ts';
 import type { QueryRange } from './query-run.ts';
 import type { Microseconds } from './time.ts';
 import type { TransactionOptions } from './transactions.ts';
 
-/** How consistent it is asked to be. */
+/** The consistency that a read requests. */
 export type Selector =
   | Readonly<{ kind: 'strong' }>
   | Readonly<{ kind: 'transaction'; id: Uint8Array }>
   | Readonly<{ kind: 'newTransaction'; options: TransactionOptions }>
   | Readonly<{ kind: 'readTime'; time: Microseconds }>;
 
-/** What it finds in a view, and what a read-write transaction must lock for it. */
+/**
+ * A read operation. `look` returns the result for a view, and the documents and range that a read-write transaction
+ * must lock.
+ */
 export type Reading<T> = Readonly<{
   range?: QueryRange;
   look(view: View): Readonly<{ documents: readonly string[]; range?: QueryRange; result: T }>;

@@ -1,6 +1,6 @@
 /**
- * The methods that read documents by their names: GetDocument and BatchGetDocuments. A document is answered
- * as it is or as missing, never left out; the transaction that a read begins is in its first answer.
+ * Implements GetDocument and BatchGetDocuments. Every requested document is reported as found or missing. If the read
+ * starts a transaction, the first response carries its ID.
  */
 import { notFound } from '../edge/status.ts';
 import type { Database } from './database.ts';
@@ -41,7 +41,8 @@ export async function batchGetDocuments(
   const names = [...new Set(request.documents)].map((name) => parseDocument(name, database));
   const read = await databases(database).read(parseSelector(request), readDocuments(names), signal);
   const readTime = toWire(read.readTime);
-  // The service promises no order, and answers with the missing ones last: Python's system tests rely on it.
+  // The service guarantees no order but returns missing documents last, and the Python client's system tests rely on
+  // that.
   const missingLast = read.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
   const answers = missingLast.map(({ name, doc }) =>
     doc === undefined ? { missing: name.full, readTime } : { found: toWireDocument(doc, mask), readTime },
@@ -61,7 +62,7 @@ function readDocuments(names: readonly DocumentName[]) {
   };
 }
 
-/** At least one answer, and the new transaction in the first. */
+/** Returns at least one response, and adds the ID of a new transaction to the first. */
 export function withTransaction<T extends object>(
   answers: readonly T[],
   empty: object,

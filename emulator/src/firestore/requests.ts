@@ -1,6 +1,6 @@
 /**
- * What the methods of google.firestore.v1.Firestore receive and answer, as the wire gives it: the oneofs by
- * their names, 64-bit numbers as strings. Whatever an option asks that is not handled is refused here.
+ * The wire types of the google.firestore.v1.Firestore methods. A oneof is identified by its field name, and 64-bit
+ * integers are strings. Unsupported options are rejected here.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { WireAggregation } from './aggregations.ts';
@@ -71,7 +71,7 @@ export type WireTarget = Readonly<{
   targetType?: string;
   query?: Readonly<{ parent: string; structuredQuery?: WireQuery }>;
   documents?: Readonly<{ documents: readonly string[] }>;
-  /** `resumeToken` or `readTime`: what the client has already. */
+  /** Either `resumeToken` or `readTime`. It is set if the client resumes from a state that it already has. */
   resumeType?: string;
   targetId: number;
   once: boolean;
@@ -94,7 +94,7 @@ export function parseSelector(request: Consistency): Selector {
   throw invalidArgument(`the consistency selector ${request.consistencySelector} is not known`);
 }
 
-/** Without a mode a transaction is read-write. */
+/** A transaction without a mode is read-write. */
 export function parseOptions(options: WireOptions): TransactionOptions {
   if (options === null || options.mode === undefined) return { mode: 'readWrite', retry: undefined };
   if (options.mode === 'readWrite') {
@@ -109,7 +109,7 @@ export function parseOptions(options: WireOptions): TransactionOptions {
 export const parseMask = (mask: WireMask): readonly FieldPath[] | undefined =>
   mask?.fieldPaths.map(parseFieldPath);
 
-/** The document as it is answered. A mask leaves the fields that it names; `__name__` names none. */
+/** Converts a document for a response. A mask keeps only the fields that it names, and `__name__` selects no field. */
 export function toWireDocument(doc: Doc, mask: readonly FieldPath[] | undefined) {
   return {
     name: doc.name.full,

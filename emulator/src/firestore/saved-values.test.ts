@@ -67,7 +67,7 @@ const { fields } = fc.letrec<{ value: Value; fields: Record<string, Value>; elem
     .map((entries) => Object.fromEntries(entries)),
 }));
 
-test('fields of every type come back from JSON the same to the bit', () => {
+test('fields of every type survive a JSON round trip exactly', () => {
   fc.assert(
     fc.property(fields, (given) => {
       const kept = checkFields(given as Record<string, WireValue>, 'fields');
@@ -159,7 +159,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
   ],
 ];
 
-test('refuses with one line that names the place what it could not have saved, and changes nothing', async (t) => {
+test('load rejects an invalid state with a one-line error that gives the location, and changes nothing', async (t) => {
   const server = await startFirestore({ clock: manualClock() });
   t.after(server.close);
   server.load(document({ fields: { n: { integerValue: '1' } } }));
@@ -170,7 +170,7 @@ test('refuses with one line that names the place what it could not have saved, a
   }
 });
 
-test('refuses what is nested without end, and does not run out of stack', async (t) => {
+test('load rejects a value nested 2,000 levels deep without a stack overflow', async (t) => {
   const server = await startFirestore({ clock: manualClock() });
   t.after(server.close);
   let nested: object = { nullValue: null };

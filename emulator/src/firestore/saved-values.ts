@@ -1,6 +1,6 @@
 /**
- * Firestore's values in Google's JSON form and back, to the bit: `{ "integerValue": "7" }`. A double that JSON does not
- * know is a string: "NaN", "Infinity", "-Infinity", "-0".
+ * Converts Firestore values to and from Google's JSON format without loss, for example `{ "integerValue": "7" }`. A
+ * double that JSON cannot represent is written as a string: "NaN", "Infinity", "-Infinity" or "-0".
  */
 import {
   accepted,
@@ -19,9 +19,9 @@ import {
 } from '../saved-json.ts';
 import { arrayOf, checkFieldName, checkValue, type Fields, fieldsOf, type Value } from './values.ts';
 
-/** More than the store lets through: a bound for what is read recursively. */
+/** Limits the recursion when reading. It is higher than the nesting depth that the store accepts. */
 const MAX_DEPTH = 500;
-/** The two fields of a vector: the one map with a reserved name. */
+/** The field that marks a vector. A vector is the only map that may contain a reserved field name. */
 const VECTOR_TYPE = '__type__';
 const [INT64_MIN, INT64_MAX] = [-(2n ** 63n), 2n ** 63n - 1n];
 
@@ -104,7 +104,10 @@ const GEO_POINT = record({ latitude: double, longitude: double });
 const ARRAY = record({ values: list((value) => value) });
 const MAP = record({ fields: (value) => value });
 
-/** What the service does not let into a document is refused in its words. */
+/**
+ * One reader per value type. A value that the service does not allow in a document is rejected with the service's error
+ * message.
+ */
 const READERS: Readonly<Record<string, (value: unknown, place: string, depth: number) => Value>> = {
   nullValue(value, place) {
     if (value !== null) throw refused(place, value, 'null');

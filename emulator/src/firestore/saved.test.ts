@@ -7,7 +7,7 @@ import { until } from '../until.ts';
 import { testBed } from './testing.ts';
 
 const HOUR = 3_600_000;
-/** As through a file. */
+/** Round-trips the state through JSON, as writing it to a file would. */
 const filed = (saved: object): object => JSON.parse(JSON.stringify(saved)) as object;
 
 async function bedOf(
@@ -19,7 +19,7 @@ async function bedOf(
   return bed;
 }
 
-test('a fresh server has the documents of every database, with their times to the microsecond', async (t) => {
+test('load restores the documents of every database, with timestamps exact to the microsecond', async (t) => {
   const first = await bedOf(t);
   const named = first.client('other-project', 'second');
   const value = {
@@ -40,7 +40,7 @@ test('a fresh server has the documents of every database, with their times to th
     vector: FieldValue.vector([1.5, 2]),
     constructor: 'a name that objects have already',
   };
-  // Several commits at one time of the clock: their times differ by microseconds.
+  // The clock is stopped, so these commits get times that differ by microseconds.
   await first.db.doc('rooms/one').set(value);
   await first.db.doc('rooms/one/deep/two').set({ n: 1 });
   await first.db.doc('rooms/one').update({ text: 'changed' });
@@ -66,14 +66,14 @@ test('a fresh server has the documents of every database, with their times to th
   assert.deepEqual(second.server.save(), filed(saved));
 });
 
-test('a precondition on an update time of before holds, and new update times are later', async (t) => {
+test('after a load, preconditions on saved update times still work and new update times are later', async (t) => {
   const clock = manualClock();
   const first = await bedOf(t, clock);
   const { writeTime } = await first.db.doc('rooms/one').set({ n: 1 });
   const last = await first.db.doc('rooms/two').set({ n: 1 });
   await first.db.doc('rooms/two').delete();
   const saved = filed(first.server.save());
-  // Its clock is an hour behind.
+  // The second server's clock is an hour behind.
   const second = await bedOf(t, manualClock(clock.now() - HOUR));
   second.server.load(saved);
   const doc = second.db.doc('rooms/one');
@@ -83,7 +83,7 @@ test('a precondition on an update time of before holds, and new update times are
   assert.deepEqual((await doc.get()).createTime, writeTime);
 });
 
-test('loaded documents expire by their policies: at their time, and at the next sweep where that has passed', async (t) => {
+test('TTL policies delete loaded documents, including documents that expired before the load', async (t) => {
   const ttl = [{ collectionGroup: 'sessions', field: 'until' }];
   const clock = manualClock();
   const first = await bedOf(t, clock, { ttl });
@@ -122,7 +122,7 @@ test('an onSnapshot listener recovers and sees the loaded documents', async (t) 
   assert.deepEqual(errors, []);
 });
 
-test('a load rolls transactions back, ends what waits with UNAVAILABLE, and leaves no timer of before', async (t) => {
+test('load rolls back transactions, fails waiting calls with UNAVAILABLE and cancels old timers', async (t) => {
   const clock = manualClock();
   const bed = await bedOf(t, clock, { ttl: [{ collectionGroup: 'rooms', field: 'until' }] });
   const empty = bed.server.save();
@@ -148,7 +148,7 @@ test('a load rolls transactions back, ends what waits with UNAVAILABLE, and leav
   assert.equal((await bed.db.doc('rooms/one').get()).get('n'), 1, 'nothing of it was written');
 });
 
-test('the real client runs its transaction again when a state was loaded in between', async (t) => {
+test('the Firestore client retries a transaction that a load interrupted', async (t) => {
   const bed = await bedOf(t, systemClock());
   const doc = bed.db.doc('rooms/one');
   await doc.set({ n: 10 });
@@ -164,7 +164,7 @@ test('the real client runs its transaction again when a state was loaded in betw
   assert.deepEqual([runs, (await doc.get()).get('n')], [2, 11]);
 });
 
-test('a read at a time before the load is refused: it would show what was not there', async (t) => {
+test('a read at a time before the load fails with UNIMPLEMENTED', async (t) => {
   const clock = manualClock();
   const bed = await bedOf(t, clock);
   await bed.db.doc('rooms/one').set({ n: 1 });

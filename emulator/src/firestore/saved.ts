@@ -1,16 +1,16 @@
 /**
- * The state of the Firestore server as plain JSON data. Documents have Google's JSON form; `{}` is a server without any.
- *
+ * The state of the Firestore emulator as plain JSON data. Documents use Google's JSON format, and `{}` is an empty
+ * server.
  *     databases[]
  *       name        projects/P/databases/D
  *       documents[] Document: name, fields, createTime and updateTime as RFC 3339 to the microsecond
- *       latestTime  the latest time that the database has given out; may be left out
+ *       latestTime  the latest timestamp that the database has issued (optional)
  *
- * Update times are those of before, so that preconditions on them hold or fail as they did; those to come are later
- * than all of them. Documents that a policy expires are deleted when their time comes, or has come.
+ * Update times are preserved, so preconditions give the same results after a load. New update times are later than
+ * all saved times. TTL policies also apply to loaded documents, including those that have already expired.
  *
- * Transactions, listeners and older versions are not kept. A transaction of before has expired, which clients answer by
- * trying again, and a read at a time before the state was loaded is UNIMPLEMENTED.
+ * Transactions, listeners and older versions are not saved. A transaction from before the load counts as expired,
+ * so clients retry it. A read at a time before the load fails with UNIMPLEMENTED.
  */
 import {
   accepted,
@@ -36,7 +36,7 @@ import { fromWire, type Microseconds } from './time.ts';
 
 type ParsedDatabase = Readonly<{ name: string; docs: readonly Doc[]; latestTime: Microseconds }>;
 
-/** Numbers of microseconds are exact until the year 2255. */
+/** A JavaScript number represents microsecond timestamps exactly until the year 2255. */
 const LATEST: Microseconds = Number.MAX_SAFE_INTEGER;
 
 const micros: Read<Microseconds> = (value, place) => {
@@ -85,7 +85,7 @@ const saveDocument = ({ name, fields: held, createTime, updateTime }: Doc): obje
   updateTime: writeMicros(updateTime),
 });
 
-/** Throws an error of one line that names the place. */
+/** Validates and parses a saved state. Throws a one-line error that gives the location of the invalid data. */
 export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]> {
   const { databases } = STATE(saved, 'firestore');
   assertUnique(databases, 'firestore.databases', '.name', ({ name }) => name);

@@ -1,7 +1,7 @@
 /**
- * The gRPC side of google.firestore.v1.Firestore: turns calls into methods and errors into statuses. A call
- * whose client goes away aborts its signal, which takes it out of every queue. Methods that are not listed
- * here are answered UNIMPLEMENTED.
+ * The gRPC layer of google.firestore.v1.Firestore. It dispatches calls to methods and converts errors to statuses. If a
+ * client disconnects or cancels, the call's signal is aborted, which removes the call from every queue. Methods that
+ * are not listed here return UNIMPLEMENTED.
  */
 import {
   type handleServerStreamingCall,
@@ -30,7 +30,10 @@ type Edge = Readonly<{ follow: Abandoned; log: (line: string) => void }>;
 
 type Method<Request, Answer> = (request: Request, signal: AbortSignal) => Promise<Answer> | Answer;
 
-/** Made once: every call aborts its signal when it ends, and a new reason would cost a stack trace. */
+/**
+ * A shared instance, because every call aborts its signal when it ends, and creating an error each time would capture a
+ * stack trace.
+ */
 const CANCELLED = new StatusError(status.CANCELLED, 'the call was cancelled');
 
 export function firestoreService(
@@ -66,7 +69,7 @@ export function firestoreService(
     rollback: followed(bind(rollback), edge),
     commit: followed(bind(commit), edge),
     batchWrite: followed(bind(batchWrite), edge),
-    // A stream that is refused here is refused at once: see `streaming`.
+    // Wrapped in `streaming` so that the client gets the error immediately instead of retrying.
     executePipeline: streaming(refuse('ExecutePipeline'), edge),
   };
 }
@@ -75,7 +78,7 @@ const refuse = (name: string) => (): never => {
   throw unimplemented(`${name} is not implemented`);
 };
 
-/** A unary method whose transaction ends when its client's connection does. */
+/** Wraps a unary method so that its transaction ends when the client disconnects. */
 function followed<Request extends object, Answer>(
   method: Method<Request, Answer>,
   { follow, log }: Edge,
@@ -97,8 +100,8 @@ function streaming<Request, Answer>(
         for (const message of answers) call.write(message);
         call.end();
       } catch (error) {
-        // With headers first the client takes the error as an answer. Without, it takes it for a connection
-        // that broke, and google-gax tries twice more, after seconds, before its caller hears of it.
+        // Send headers first. Without them, the client treats the error as a broken connection, and google-gax retries
+        // twice, for several seconds, before it reports the error.
         call.sendMetadata(new Metadata());
         call.emit('error', toStatus(error, call.getPath(), log));
       }

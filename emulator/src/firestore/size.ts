@@ -1,23 +1,26 @@
 /**
- * How large a document is by the service's own rules, and its limit of 1 MiB
- * (https://firebase.google.com/docs/firestore/storage-size). A larger one is INVALID_ARGUMENT.
+ * Computes a document's size by the service's rules and enforces the 1 MiB limit
+ * (https://firebase.google.com/docs/firestore/storage-size). A larger document is rejected with INVALID_ARGUMENT.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type DocumentName, pathOf } from './names.ts';
 import { type Fields, type Value, vectorOf } from './values.ts';
 
 const MAX_DOCUMENT_BYTES = 1_048_576;
-/** Of one string or bytes value: 1 MiB - 89 bytes. */
+/** The maximum size of one string or bytes value: 1 MiB minus 89 bytes. */
 const MAX_VALUE_BYTES = 1_048_487;
 
 const stringSize = (text: string): number => Buffer.byteLength(text) + 1;
-/** Of the name of a document by its path. Each ID counts one byte more than it has: its slash, or the path's end. */
+/**
+ * Returns the size of a document name, given its path. Each ID counts one extra byte, represented here by its slash or
+ * the end of the path.
+ */
 export const nameSize = (path: string): number => stringSize(path) + 16;
 
 export const documentSize = (name: DocumentName, fields: Fields): number =>
   nameSize(pathOf(name)) + fieldsSize(fields) + 32;
 
-/** Throws INVALID_ARGUMENT for a document, or a value in it, that is too large. Gives its size in bytes. */
+/** Returns the document's size in bytes. Throws INVALID_ARGUMENT if the document or one of its values is too large. */
 export function checkDocumentSize(name: DocumentName, fields: Fields): number {
   const size = documentSize(name, fields);
   if (size > MAX_DOCUMENT_BYTES) {
@@ -34,7 +37,7 @@ function fieldsSize(fields: Fields): number {
   return size;
 }
 
-/** `where` names it in the error for one that is too large. */
+/** Returns the value's size in bytes. `where` names the field in the error if the value is too large. */
 export function valueSize(value: Value, where: string): number {
   switch (value.valueType) {
     case 'nullValue':

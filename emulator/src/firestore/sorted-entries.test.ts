@@ -28,10 +28,10 @@ function entryOf(id: number, n: number): Entry {
 
 const compare = (a: Entry, b: Entry): number => compareEntries(a, b, ORDERS);
 
-describe('sorted entries', () => {
-  test('are those of one sorted array, from any place, whatever was inserted and removed', () => {
+describe('sortedEntries', () => {
+  test('iteration from any position matches a sorted array after random inserts and removals', () => {
     const ids = fc.uniqueArray(fc.nat(60), { maxLength: 60 });
-    // In turn: an identifier that is there is removed, any other is entries.
+    // Each ID is toggled in turn: it is removed if present and inserted otherwise.
     const turns = fc.array(fc.nat(60), { maxLength: 200 });
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 6 }), ids, turns, fc.nat(10), (longest, first, turns, from) => {
@@ -59,7 +59,7 @@ describe('sorted entries', () => {
     );
   });
 
-  test('are moved by a few places for each write, however many there are', () => {
+  test('a write moves at most 512 entries, even with 20,000 entries', () => {
     const count = 20_000;
     const numbered = Array.from({ length: count }, (_, i) => entryOf(i, i));
     const entries = sortedEntries(ORDERS);
@@ -67,7 +67,7 @@ describe('sorted entries', () => {
       entries.insert(entry);
       if (i % 1_000 === 0) assert.ok(entries.movedAtMost() <= 512);
     }
-    // A queue: what comes goes behind the others, and what is done with is at the front.
+    // Use the entries as a queue: insert at the back and remove from the front.
     for (const [i, entry] of numbered.entries()) {
       entries.insert(entryOf(count + i, count + i));
       entries.remove(entry);

@@ -1,28 +1,34 @@
 /**
- * The entries of one order, sorted, in runs of a bounded length. A write moves the pointers of one run; in one array it
- * would move all that stand behind it, and a queue that is emptied from its front would cost the square of its length.
+ * A sorted list of index entries, stored in runs of bounded length so that a write only shifts one run. With a single
+ * array, a write would shift all later entries, and draining a queue from the front would take quadratic time.
  */
 import { compareEntries, type Entry, firstNotBefore, type Order } from './entries.ts';
 
 export type SortedEntries = Readonly<{
-  /** From the first one that is not before, where all that are stand in front. Valid until the next change. */
+  /**
+   * Iterates from the first entry for which `isBefore` is false. `isBefore` must be true only for a prefix of the
+   * entries. The iterator is valid until the next change.
+   */
   from(isBefore: (entry: Entry) => boolean): Iterable<Entry>;
-  /** Adds an entry that belongs behind all others. */
+  /** Adds an entry that sorts after all existing entries. */
   append(entry: Entry): void;
-  /** Replaces an entry that has the same place. */
+  /** Inserts the entry, replacing any entry that compares equal. */
   insert(entry: Entry): void;
-  /** Does nothing where no entry has its place. */
+  /** Does nothing if no entry compares equal. */
   remove(entry: Entry): void;
-  /** How many places the next write moves at most. */
+  /** Returns an upper bound on the number of array elements that the next write moves. */
   movedAtMost(): number;
 }>;
 
-/** Halved beyond this: 4 KiB of pointers to move, and 400 runs at most for 100,000 entries that are added one by one. */
+/**
+ * A longer run is split in half. A write then moves at most 4 KiB of pointers, and inserting 100,000 entries creates at
+ * most 400 runs.
+ */
 const LONGEST = 512;
 
 export function sortedEntries(orders: readonly Order[], longest = LONGEST): SortedEntries {
   const half = Math.ceil(longest / 2);
-  // None is empty. Short ones are not joined: there are never more than insertions have made.
+  // No run is empty. Short runs are not merged, because only insertions create runs.
   const runs: Entry[][] = [];
 
   const isBeforeOf =
@@ -30,14 +36,17 @@ export function sortedEntries(orders: readonly Order[], longest = LONGEST): Sort
     (other: Entry): boolean =>
       compareEntries(other, entry, orders) < 0;
 
-  /** Where the entry belongs in its run, and how many entries have that place: one or none. */
+  /** Returns the entry's position in the run, and the number of equal entries at that position (0 or 1). */
   function placeIn(run: readonly Entry[], entry: Entry): [at: number, count: number] {
     const at = firstNotBefore(run, isBeforeOf(entry));
     const there = run[at];
     return [at, there !== undefined && compareEntries(there, entry, orders) === 0 ? 1 : 0];
   }
 
-  /** The run with the first entry that is not before; the number of runs where there is none. */
+  /**
+   * Returns the index of the first run that has an entry for which `isBefore` is false, or `runs.length` if there is
+   * none.
+   */
   const runOf = (isBefore: (entry: Entry) => boolean): number =>
     firstNotBefore(runs, (run) => {
       const last = run.at(-1);

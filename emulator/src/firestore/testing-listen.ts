@@ -1,17 +1,20 @@
-/** A Listen stream as it is on the wire, for tests: what the client would not send, and all that is answered. */
+/**
+ * A raw Listen stream for tests. It can send requests that the client library would not send, and it records every
+ * response.
+ */
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { firestoreDefinition } from '../edge/protos.ts';
 import type { Answer } from './testing.ts';
 
 export type RawListen = Readonly<{
   send(request: object): void;
-  /** All that was answered since this was last called, when the next snapshot of the stream is complete. */
+  /** Waits for the stream's next complete snapshot and returns the responses since the previous call. */
   snapshot(): Promise<readonly Answer[]>;
-  /** Until this was answered, in the words of `brief`. */
+  /** Waits for a response whose `brief` summary equals `text`. */
   until(text: string): Promise<void>;
-  /** All answers so far. */
+  /** All responses so far. */
   answers: readonly Answer[];
-  /** Resolves with the error, or undefined for a proper end. */
+  /** Resolves with the stream's error, or with undefined if it ends normally. */
   ended: Promise<ServiceError | undefined>;
   pause(): void;
   resume(): void;
@@ -76,7 +79,7 @@ function isSnapshot(answer: Answer): boolean {
   return change?.['targetChangeType'] === 'NO_CHANGE' && (change['targetIds'] as unknown[]).length === 0;
 }
 
-/** An answer in a few words: `CURRENT 1`, `change 1 rows/a`, `delete 1 rows/a`, `remove 1 rows/a`. */
+/** Summarizes a response, for example `CURRENT 1`, `change 1 rows/a`, `delete 1 rows/a` or `remove 1 rows/a`. */
 export function brief(answer: Answer): string {
   const part = (key: string): Answer | undefined => answer[key] as Answer | undefined;
   const path = (name: unknown): string => String(name).split('/documents/')[1] ?? '';

@@ -1,6 +1,6 @@
 /**
- * What the tests of this folder share: a server on a free port, real clients of it, raw calls for what the
- * client would not send, and a clock that is stopped until it is moved. Everything is closed by `close()`.
+ * Shared setup for the Firestore tests: a server on a free port, real clients, and raw calls for requests that the
+ * client library would not send. A test can pass a manual clock. `close()` closes everything.
  */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { Firestore } from '@google-cloud/firestore';
@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../clock.ts';
 import { type FirestoreOptions, type RunningFirestore, startFirestore } from './index.ts';
 import { firestoreDefinition } from '../edge/protos.ts';
 
-/** The answers of a raw call: one for a unary method, any number for a stream. */
+/** One response to a raw call. A unary method returns one, and a stream returns any number. */
 export type Answer = Readonly<Record<string, unknown>>;
 
 export type TestBed = Readonly<{
@@ -17,14 +17,14 @@ export type TestBed = Readonly<{
   db: Firestore;
   /** Another client, with its own connection. */
   client(projectId?: string, databaseId?: string): Firestore;
-  /** Calls a method as it is on the wire. Rejects with the status. `cancel` ends the call from outside. */
+  /** Makes a raw gRPC call. Rejects with the gRPC status. Aborting `cancel` cancels the call. */
   call(method: string, request: object, cancel?: AbortSignal): Promise<readonly Answer[]>;
-  /** Raw calls on a connection of their own, which `cut()` breaks as the death of its process would. */
+  /** Opens a separate connection for raw calls. `cut()` breaks it as if the client process had died. */
   raw(): Promise<Readonly<{ call: TestBed['call']; cut(): void }>>;
   close(): Promise<void>;
 }>;
 
-/** Errors that the server counts as its own fault fail the test through `close`. */
+/** Starts a server and a client. `close` throws if the server logged an internal error, which fails the test. */
 export async function testBed(
   clock: Clock = systemClock(),
   options: Pick<FirestoreOptions, 'faults' | 'indexes' | 'ttl'> = {},
@@ -40,8 +40,8 @@ export async function testBed(
   const clients: Firestore[] = [];
   const raw = new Client(server.address, credentials.createInsecure());
   const client = (projectId = 'test-project', databaseId = '(default)'): Firestore => {
-    // The client reads the variable when it is made, and with it needs no credentials; there is no metadata
-    // server to look for.
+    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. Detection is disabled
+    // because there is no metadata server.
     process.env['FIRESTORE_EMULATOR_HOST'] = server.address;
     process.env['METADATA_SERVER_DETECTION'] = 'none';
     const firestore = new Firestore({ projectId, databaseId });
@@ -80,7 +80,10 @@ export async function testBed(
   };
 }
 
-/** A relay to the server: grpc-js keeps a closed client's connection for a while, so the test breaks it in between. */
+/**
+ * Starts a TCP proxy to the server whose connections a test can break. Closing the client is not enough, because
+ * grpc-js keeps its connection open for a while.
+ */
 export async function cuttable(port: number): Promise<Readonly<{ port: number; cut(): void; drop(): void }>> {
   const sockets = new Set<Socket>();
   const relay = createServer((near) => {
@@ -98,7 +101,7 @@ export async function cuttable(port: number): Promise<Readonly<{ port: number; c
   };
   return {
     port: (relay.address() as AddressInfo).port,
-    /** Breaks what is connected; new connections are taken. */
+    /** Breaks the current connections but keeps accepting new connections. */
     drop,
     cut() {
       relay.close();

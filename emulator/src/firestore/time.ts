@@ -1,6 +1,6 @@
 /**
- * Time as Firestore gives it: microseconds since the epoch, as a number (exact until the year 2255).
- * A database's commit times never repeat and never go back, whatever the clock below does.
+ * Firestore timestamps as microseconds since the epoch, stored in a number (exact until the year 2255). A database's
+ * commit times always increase, even if the underlying clock stops or goes back.
  */
 import type { Clock } from '../clock.ts';
 import { invalidArgument } from '../edge/status.ts';
@@ -36,17 +36,17 @@ export function truncateToMicroseconds(wire: WireTimestamp, where: string): Wire
 }
 
 export type DatabaseTime = Readonly<{
-  /** A time for a read of what is committed now: no later commit gets this time or an earlier one. */
+  /** Returns a read time for the current committed state. Every later commit gets a later time. */
   read(): Microseconds;
-  /** A time for a commit: later than every time given out before. */
+  /** Returns a commit time that is later than every time issued so far. */
   commit(): Microseconds;
-  /** The latest that was given out. */
+  /** Returns the latest time issued. */
   latest(): Microseconds;
-  /** Counts this time as given out. */
+  /** Treats `time` as already issued, so that later commits come after it. */
   skipTo(time: Microseconds): void;
 }>;
 
-/** Commits get times later than `after`. */
+/** Creates a database's time source. All commit times are later than `after`. */
 export function databaseTime(clock: Clock, after: Microseconds): DatabaseTime {
   let last = after;
   const now = (): Microseconds => Math.floor(clock.now() * 1_000);

@@ -13,7 +13,7 @@ import { type TestBed, testBed } from './testing.ts';
 const ABORTED = 10;
 const numberIn = (data: FirebaseFirestore.DocumentData | undefined): number => Number(data?.['n'] ?? 0);
 
-/** A promise and the means to keep others waiting for it. */
+/** Returns a promise and a function that resolves it. */
 function gate(): { opened: Promise<void>; open(): void } {
   let open = (): void => undefined;
   const opened = new Promise<void>((resolve) => {
@@ -28,7 +28,7 @@ async function increment(db: Firestore, ref: DocumentReference): Promise<void> {
   });
 }
 
-/** So that transactions that begin together overlap. */
+/** A short delay that makes concurrently started transactions overlap. */
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
 
 describe('transactions', () => {
@@ -47,7 +47,7 @@ describe('transactions', () => {
     assert.deepEqual([openTransactions, heldLocks, waitingRequests], [1, 0, 0]);
   });
 
-  test('let 20 clients increment one counter 20 times each without losing or refusing one', async () => {
+  test('20 clients each increment one counter 20 times without a lost update or an error', async () => {
     let attempts = 0;
     const clients = Array.from({ length: 20 }, () => bed.client());
     await Promise.all(
@@ -62,11 +62,11 @@ describe('transactions', () => {
       }),
     );
     assert.equal(numberIn((await db.doc('counters/contended').get()).data()), 400);
-    // They share what they read, and meet at the commit, where the younger ones have to try again.
+    // The transactions share the read lock and conflict at commit, where the younger transactions retry.
     assert.ok(attempts >= 400, `${attempts} attempts`);
   });
 
-  test('read one document at the same time, also where each waits for all the others', async () => {
+  test('ten transactions can hold read locks on the same document at once', async () => {
     const all = gate();
     let inside = 0;
     const ref = db.doc('counters/shared');
@@ -82,7 +82,7 @@ describe('transactions', () => {
     assert.equal(inside, 10, 'none had to try again');
   });
 
-  test('give each of 60 jobs to exactly one of 10 workers that take the first of a query', async () => {
+  test('10 workers that claim the first result of a query get each of 60 jobs exactly once', async () => {
     const jobs = db.collection('jobs');
     const batch = db.batch();
     for (let i = 0; i < 60; i++) batch.set(jobs.doc(`job-${i}`), { state: 'ready', number: i });
@@ -105,7 +105,7 @@ describe('transactions', () => {
     assert.equal(new Set(claims).size, 60);
   });
 
-  test('keep phantoms out: an insert into a range that a transaction read waits for it', async () => {
+  test('an insert into a range that a transaction has read waits for that transaction', async () => {
     const range = db
       .collection('bookings')
       .where('room', '==', 'r1')
@@ -136,7 +136,7 @@ describe('transactions', () => {
     assert.deepEqual(order, ['transaction', 'insert']);
   });
 
-  test('let one of two transactions that both found a range empty see the other one', async () => {
+  test('only one of three transactions that find a range empty can insert into it', async () => {
     const range = db.collection('slots').where('hour', '==', 9);
     let attempts = 0;
     const book = (name: string): Promise<boolean> =>
@@ -153,7 +153,7 @@ describe('transactions', () => {
     assert.ok(attempts >= 3, `${attempts} attempts`);
   });
 
-  test('refuse write skew on documents that are missing', async () => {
+  test('write skew is prevented when both transactions read missing documents', async () => {
     const [mine, theirs] = [db.doc('on-call/alice'), db.doc('on-call/bob')];
     const leave = (own: DocumentReference): Promise<void> =>
       db.runTransaction(async (tx) => {
@@ -166,7 +166,7 @@ describe('transactions', () => {
     assert.equal(left.filter((doc) => doc.exists).length, 1);
   });
 
-  test('finish both of two transactions that read in crossing order', async () => {
+  test('two transactions that read the same documents in opposite order both commit, with one retry', async () => {
     const [x, y] = [db.doc('crossing/x'), db.doc('crossing/y')];
     const bothRead = gate();
     let first = 0;
@@ -192,7 +192,7 @@ describe('transactions', () => {
     );
   });
 
-  test('end the loser of a deadlock with ABORTED when it may not try again', async () => {
+  test('a deadlock victim with maxAttempts 1 fails with ABORTED', async () => {
     const [x, y] = [db.doc('loser/x'), db.doc('loser/y')];
     const bothRead = gate();
     let first = 0;
@@ -218,7 +218,7 @@ describe('transactions', () => {
     );
   });
 
-  test('make a plain write wait for a transaction that read the document, and a plain read not', async () => {
+  test("a transaction's read lock blocks a plain write but not a plain read", async () => {
     const ref = db.doc('waiting/doc');
     await ref.set({ n: 1 });
     const order: string[] = [];
@@ -238,7 +238,7 @@ describe('transactions', () => {
     assert.equal(numberIn((await ref.get()).data()), 12);
   });
 
-  test('take more reads at a time and free everything when the function throws', async () => {
+  test('a transaction with concurrent reads releases all its locks when its callback throws', async () => {
     const refs = Array.from({ length: 5 }, (_, i) => db.doc(`many/${i}`));
     await assert.rejects(
       db.runTransaction(async (tx) => {
@@ -251,7 +251,7 @@ describe('transactions', () => {
     assert.equal(numberIn((await db.doc('many/4').get()).data()), 1);
   });
 
-  test('free the locks of a commit that fails', async () => {
+  test("a failed commit releases the transaction's locks", async () => {
     const ref = db.doc('failing/doc');
     const failing = db.runTransaction(async (tx) => {
       await tx.get(ref);
@@ -262,7 +262,7 @@ describe('transactions', () => {
     assert.equal(numberIn((await ref.get()).data()), 5);
   });
 
-  test('show a read-only transaction one moment, and let writers go on', async () => {
+  test('a read-only transaction reads a consistent snapshot and does not block writers', async () => {
     const [a, b] = [db.doc('snapshot/a'), db.doc('snapshot/b')];
     await Promise.all([a.set({ n: 1 }), b.set({ n: 1 })]);
     const seen = await db.runTransaction(

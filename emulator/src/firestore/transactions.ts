@@ -1,7 +1,7 @@
 /**
- * The open transactions of a database. A read-write one owns locks, a read-only one owns a snapshot. Whatever
- * becomes of its client, it ends: 60 s after its last use, 270 s after its begin
- * (https://firebase.google.com/docs/firestore/quotas), and its locks are free then.
+ * The open transactions of a database. A read-write transaction holds locks, and a read-only transaction holds a
+ * snapshot. A transaction expires and releases its locks 60 s after its last use or 270 s after it began, even if its
+ * client is gone (https://firebase.google.com/docs/firestore/quotas).
  */
 import { randomBytes } from 'node:crypto';
 import type { Cancel, Clock } from '../clock.ts';
@@ -17,34 +17,36 @@ import type { DatabaseTime, Microseconds } from './time.ts';
 
 export type TransactionOptions = Readonly<
   | { mode: 'readWrite'; retry: Uint8Array | undefined }
-  /** `readTime`: what it reads at. Default: now. */
+  /** `readTime` is the time of the snapshot to read. Default: now. */
   | { mode: 'readOnly'; readTime?: Microseconds }
 >;
 
 export type Transaction = Readonly<{
   id: Buffer;
   owner: Owner;
-  /** Read-only ones have it, and read at its time. */
+  /** Set only for read-only transactions, which read from this snapshot. */
   snapshot: Readonly<{ view: Snapshot; time: Microseconds }> | undefined;
 }>;
 
 export type Transactions = Readonly<{
   begin(options: TransactionOptions): Transaction;
-  /** Throws INVALID_ARGUMENT (expired, which clients retry), or ABORTED for one that had to give way. */
+  /**
+   * Throws INVALID_ARGUMENT if the transaction has expired, which clients retry. Throws ABORTED if it lost a conflict.
+   */
   get(id: Uint8Array): Transaction;
-  /** Runs a call of the transaction: it does not count as idle meanwhile. */
+  /** Runs a call that belongs to the transaction. The transaction does not count as idle during the call. */
   during<T>(transaction: Transaction, call: () => Promise<T>): Promise<T>;
   /**
-   * The transaction is about to commit: its predecessor, if that still holds locks, gives way, and its client gets the
-   * error to try again. Not earlier, because the predecessor may be at work: Python's client names a transaction of
-   * another thread as the predecessor when both run one decorated function.
+   * Aborts the transaction's predecessor with a retryable error, if it still holds locks. Call this just before the
+   * commit and no earlier, because the predecessor may still be in use. If two threads run the same decorated function,
+   * the Python client names the other thread's transaction as the predecessor.
    */
   supersede(transaction: Transaction): void;
-  /** Frees everything. May be called twice. */
+  /** Releases the transaction's locks and snapshot. Safe to call twice. */
   end(transaction: Transaction, error?: Error): void;
-  /** Ends the transaction of this identifier, also one that had to give way. Throws when it is not known. */
+  /** Ends the transaction with this ID, even if it was aborted. Throws if the ID is unknown. */
   rollback(id: Uint8Array): void;
-  /** An age for a writer without a transaction. */
+  /** Returns a lock age for a write outside a transaction. */
   nextAge(): number;
   open(): number;
   endAll(): void;
@@ -58,12 +60,15 @@ const NONCE_BYTES = 8;
 
 type Entry = {
   readonly transaction: Transaction;
-  /** The key of the one that it is tried instead of. */
+  /** The key of the earlier transaction that this transaction retries. */
   readonly predecessor: string | undefined;
   readonly startedAt: number;
   usedAt: number;
   calls: number;
-  /** Why it had to give way. It stays known until its client rolls back, so that the client learns it. */
+  /**
+   * The error that aborted the transaction. The entry is kept until the rollback, so that the client can receive the
+   * error.
+   */
   failure: Error | undefined;
   cancel: Cancel;
 };
@@ -75,7 +80,7 @@ export function transactions(
   time: DatabaseTime,
   past: History,
 ): Transactions {
-  // Marks the identifiers of this run of this database: those of another are expired here.
+  // Prefixes every transaction ID of this database instance. IDs from another instance are treated as expired.
   const nonce = randomBytes(NONCE_BYTES);
   const entries = new Map<string, Entry>();
   let numbers = 0;
@@ -90,7 +95,7 @@ export function transactions(
     return id;
   }
 
-  /** A retry keeps the age of its predecessor, so that it does not lose for ever. */
+  /** A retry keeps the age of its predecessor, so that it eventually wins conflicts. */
   function inheritedAge(retry: Uint8Array): number | undefined {
     const id = Buffer.from(retry);
     if (id.length !== ID_BYTES)
@@ -138,7 +143,10 @@ export function transactions(
   const endsAt = ({ calls, startedAt, usedAt }: Entry): number =>
     Math.min(startedAt + TOTAL_MS, calls > 0 ? Number.POSITIVE_INFINITY : usedAt + IDLE_MS);
 
-  /** One timer each: it looks when it fires whether the transaction was used since. */
+  /**
+   * Sets the transaction's single expiry timer. If the transaction was used in the meantime, the timer is set again
+   * when it fires.
+   */
   function arm(entry: Entry): void {
     entry.cancel = clock.after(Math.min(endsAt(entry) - clock.now(), IDLE_MS), () => {
       if (clock.now() >= endsAt(entry)) end(entry.transaction, expired());
@@ -205,7 +213,7 @@ const superseded = (): Error =>
     'The referenced transaction was tried again by another one. Please try again.',
   );
 
-/** In the service's words: clients look for "transaction has expired" and then retry. */
+/** Uses the service's exact wording, because clients retry if the message contains "transaction has expired". */
 function expired(): Error {
   return invalidArgument('The referenced transaction has expired or is no longer valid.');
 }

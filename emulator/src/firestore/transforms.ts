@@ -1,6 +1,6 @@
 /**
- * Field transforms: what the server calculates from a field's current value. Each gives the new value and the
- * result that the writer gets. A transform that is not known is refused.
+ * Field transforms, which the server computes from a field's current value. Each transform produces the new value and
+ * the result to return to the writer. Unknown transforms are rejected.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type FieldPath, formatFieldPath, getField, parseFieldPath, setField } from './field-path.ts';
@@ -29,7 +29,7 @@ export type WireTransform = Readonly<{
 
 export type Transform = Readonly<{
   path: FieldPath;
-  /** `result` is what the write's answer reports, where that is not the new value. */
+  /** `result` is the value to report in the write's response, if it differs from the new value. */
   apply(current: Value | undefined, now: WireTimestamp): Readonly<{ value: Value; result?: Value }>;
 }>;
 
@@ -37,8 +37,8 @@ const MAX_INT64 = 2n ** 63n - 1n;
 const MIN_INT64 = -(2n ** 63n);
 
 /**
- * The transforms of one write. Throws INVALID_ARGUMENT for one that is not known or whose operand is not of its type, and,
- * as Google's emulator does, for transforms of both a field and a field within it.
+ * Parses the transforms of one write. Throws INVALID_ARGUMENT for an unknown transform or an operand of the wrong type.
+ * Like Google's emulator, it also rejects transforms of both a field and one of its nested fields.
  */
 export function parseTransforms(wire: readonly WireTransform[]): readonly Transform[] {
   const transforms = wire.map(parseTransform);
@@ -57,7 +57,7 @@ function parseTransform(wire: WireTransform): Transform {
   return { path, apply: operation(wire, path) };
 }
 
-/** Applies them in order. Gives the new fields and one result for each transform. */
+/** Applies the transforms in order. Returns the new fields and one result per transform. */
 export function applyTransforms(
   fields: Fields,
   transforms: readonly Transform[],
@@ -137,7 +137,7 @@ function append(current: readonly Value[], elements: readonly Value[]): Value {
   return arrayOf(values);
 }
 
-/** Integers saturate at the bounds of 64 bits; one double makes the sum a double. */
+/** Integer sums saturate at the 64-bit limits. If either value is a double, the sum is a double. */
 function add(current: Value, operand: Value): Value {
   if (current.valueType === 'integerValue' && operand.valueType === 'integerValue') {
     const sum = BigInt(current.integerValue) + BigInt(operand.integerValue);
@@ -148,7 +148,10 @@ function add(current: Value, operand: Value): Value {
   return { valueType: 'doubleValue', doubleValue };
 }
 
-/** Equal numbers keep the stored one; NaN beats every number in both directions. */
+/**
+ * Returns the maximum (`sign` is 1) or minimum (`sign` is -1). A tie keeps the stored value, and NaN wins in both
+ * cases.
+ */
 function extreme(current: Value, operand: Value, sign: 1 | -1): Value {
   const x = numberOf(current);
   const y = numberOf(operand);

@@ -1,4 +1,4 @@
-/** Triggers as an endpoint sees them, on a clock that stands: form, retries, and what faults do to them. */
+/** Tests triggers from the endpoint's side, with a manual clock: the event format, retries and injected faults. */
 import assert from 'node:assert/strict';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -15,7 +15,7 @@ process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type Received = Readonly<{ headers: IncomingHttpHeaders; body: Buffer }>;
 
-/** `answers`: of the first requests; after them 204. */
+/** `answers` lists the HTTP statuses for the first requests. Later requests get 204. */
 async function setUp(
   t: TestContext,
   { answers = [], rules = [] }: { answers?: number[]; rules?: readonly object[] } = {},
@@ -65,7 +65,7 @@ async function setUp(
   return { db: clientOf(), clientOf, clock, faults, server, received, lines, answered, subjects, ids };
 }
 
-/** The numbers of Google's data.proto, written down apart from what the server encodes with. */
+/** The field numbers from Google's data.proto, declared independently of the server's encoder. */
 const EVENT_DATA = protobuf
   .parse(
     `syntax = "proto3";
@@ -89,7 +89,7 @@ type Decoded = Readonly<{
 const decoded = ({ body }: Received): Decoded =>
   EVENT_DATA.toObject(EVENT_DATA.decode(body), { longs: String, bytes: String, oneofs: false }) as Decoded;
 
-test('a document that is created leaves as a CloudEvent with the document in protobuf', async (t) => {
+test('creating a document sends a CloudEvent with the document as protobuf', async (t) => {
   const { db, received, answered } = await setUp(t);
   const written = await db.doc('orders/o1').set({
     text: 'ü',
@@ -148,7 +148,7 @@ test('a document that is created leaves as a CloudEvent with the document in pro
   });
 });
 
-test('what a header may not hold is percent-encoded there, and is itself in the body', async (t) => {
+test('a document name with special characters is percent-encoded in headers but not in the body', async (t) => {
   const { db, received, answered } = await setUp(t);
   await db.doc('orders/Łódź 100%').set({});
   await answered();
@@ -160,7 +160,7 @@ test('what a header may not hold is percent-encoded there, and is itself in the 
   );
 });
 
-test('each commit that creates a document of the collection fires, and no other', async (t) => {
+test('a trigger fires only for committed document creations in its own collection and database', async (t) => {
   const { db, clientOf, subjects, answered } = await setUp(t);
   await db.doc('orders/a').set({ n: 1 });
   await db.doc('orders/a').update({ n: 2 });
@@ -192,7 +192,7 @@ test('each commit that creates a document of the collection fires, and no other'
   ]);
 });
 
-test('an event that fails is sent again, the same one, with pauses that double', async (t) => {
+test('a failed event is resent with the same ID and body, with exponential backoff', async (t) => {
   const { db, clock, received, ids, lines, answered, server } = await setUp(t, { answers: [500, 404, 302] });
   await db.doc('orders/a').set({});
   for (const pauseMs of [10_000, 20_000, 40_000]) {
@@ -216,7 +216,7 @@ test('an event that fails is sent again, the same one, with pauses that double',
   assert.equal(received.length, 4);
 });
 
-test('an event that fails for a day is given up', async (t) => {
+test('an event is dropped after failing for one day', async (t) => {
   const { db, clock, received, lines, answered } = await setUp(t, {
     answers: Array.from({ length: 1_000 }, () => 503),
   });
@@ -234,7 +234,7 @@ test('an event that fails for a day is given up', async (t) => {
   assert.equal(received.length, count);
 });
 
-test('documents of a state that is loaded fire nothing, and what was not delivered before is dropped', async (t) => {
+test('loading a state fires no triggers and drops undelivered events', async (t) => {
   const { db, clock, server, received, answered } = await setUp(t, { answers: [500] });
   await db.doc('orders/a').set({});
   await answered();
@@ -248,7 +248,7 @@ test('documents of a state that is loaded fire nothing, and what was not deliver
   assert.equal(received.length, 2);
 });
 
-test('faults lose an event, send it twice, or lose its answer; all are recorded', async (t) => {
+test('injected faults can drop an event, duplicate it or lose its response, and each is logged', async (t) => {
   const resource = 'projects/p/databases/(default)/documents/orders';
   const { db, clock, faults, subjects, ids, answered } = await setUp(t, {
     rules: [
@@ -270,7 +270,7 @@ test('faults lose an event, send it twice, or lose its answer; all are recorded'
     'documents/orders/unheard',
   ]);
   assert.equal(new Set(ids()).size, 2);
-  // The fourth call is the second attempt of the one whose answer was lost.
+  // The fourth call is the retry of the event whose response was lost.
   clock.advance(10_000);
   await answered();
   assert.equal(subjects().length, 3);
@@ -294,7 +294,7 @@ test('faults lose an event, send it twice, or lose its answer; all are recorded'
   );
 });
 
-test('a trigger that cannot be is refused with what is accepted', () => {
+test('checkTriggers rejects an invalid collection path or URL and says what is expected', () => {
   const url = 'http://127.0.0.1:3000/';
   const wrong: readonly (readonly [Trigger, RegExp])[] = [
     [

@@ -1,10 +1,10 @@
 /**
- * Triggers: an HTTP request for each document that was created in a collection, as Eventarc sends it.
+ * Triggers: sends an HTTP request in Eventarc's format for each document created in a collection.
  *
- * An event leaves after its commit was applied, and is delivered at least once: until the endpoint answers with success
- * the same event, under the same ID, is sent again, with pauses that double, for a day
- * (https://cloud.google.com/eventarc/docs/retry-events). In no order. What is not delivered is gone with the process, and
- * where another state is loaded.
+ * An event is sent after its commit is applied, and is delivered at least once, in no particular order. Until the
+ * endpoint returns success, the event is resent with the same ID and exponential backoff, for up to a day
+ * (https://cloud.google.com/eventarc/docs/retry-events). Undelivered events are lost when the process exits or another
+ * state is loaded.
  */
 import { randomUUID } from 'node:crypto';
 import type { ServiceDefinition } from '@grpc/grpc-js';
@@ -18,47 +18,56 @@ import { createdEvent, type SentEvent } from './document-event.ts';
 import { checkCollectionId } from './names.ts';
 
 export type Trigger = Readonly<{
-  /** The collection's path, for example `orders` or `shops/s1/orders`: its documents, and not those below them. */
+  /**
+   * The collection's path, for example `orders` or `shops/s1/orders`. Documents in its subcollections do not fire the
+   * trigger.
+   */
   collection: string;
-  /** Where events go. */
+  /** The endpoint that receives the events. */
   url: string;
-  /** Default: `(default)`. Of any project. */
+  /** The database ID, matched in any project. Default: `(default)`. */
   database?: string;
 }>;
 
 export type Triggers = Readonly<{
-  /** What a commit has changed. */
+  /** Fires the triggers that match a commit's changes. */
   committed(changes: readonly Change[]): void;
-  /** Events that wait to be sent, or for an answer; those that wait for another attempt are not among them. */
+  /**
+   * Counts events that are about to be sent or are waiting for a response. Events that are waiting for a retry do not
+   * count.
+   */
   inFlight(): number;
-  /** Drops everything that is not delivered. */
+  /** Drops all undelivered events. */
   clear(): void;
 }>;
 
 export type TriggerPorts = Readonly<{
   clock: Clock;
-  /** Those that are there now. */
+  /** Returns the current triggers. */
   triggers: () => readonly Trigger[];
-  /** Of google.firestore.v1.Firestore. */
+  /** The service definition of google.firestore.v1.Firestore. */
   definition: ServiceDefinition;
   faults: Faults | undefined;
   remoteTargets: boolean;
   log: (line: string) => void;
 }>;
 
-/** Of Eventarc's own subscriptions (same page). */
+/** The retry backoff of Eventarc's own subscriptions, from the page linked above. */
 const BACKOFF_MS = { min: 10_000, max: 600_000 };
 const KEPT_MS = 86_400_000;
-/** How long an endpoint may take, in real time: it works in real time. */
+/** The timeout for an endpoint's response. It uses real time, because the endpoint runs in real time. */
 const DEADLINE_MS = 60_000;
-/** What acknowledges a push of Pub/Sub, by which Eventarc delivers (https://cloud.google.com/pubsub/docs/push#receive_push). */
+/**
+ * Eventarc delivers through Pub/Sub push, so these statuses acknowledge an event
+ * (https://cloud.google.com/pubsub/docs/push#receive_push).
+ */
 const SUCCESS: ReadonlySet<number> = new Set([200, 201, 202, 204]);
 
 type Delivery = Readonly<{ event: SentEvent; trigger: Trigger; place: string; untilMs: number }>;
 
 type Answer = Outcome | Readonly<{ kind: 'lost' }>;
 
-/** Throws an error of one line that names the trigger. */
+/** Throws a one-line error that names the invalid trigger. */
 export function checkTriggers(triggers: readonly Trigger[]): void {
   for (const { collection, url } of triggers) {
     const segments = collection.split('/');
@@ -106,11 +115,11 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
     onWire.add(delivery);
     const send = (answered: (outcome: Answer) => void) => {
       sender.send({ url: trigger.url, method: 'POST', ...event, deadlineMs: DEADLINE_MS }, answered);
-      // What is on the wire ends with the sender alone.
+      // A request in flight cannot be cancelled individually. Only closing the sender ends it.
       return () => undefined;
     };
     requests.send(place, send, (answer) => {
-      // Dropped meanwhile.
+      // `clear` dropped the delivery while it was in flight.
       if (!onWire.delete(delivery)) return;
       if (answer.kind === 'lost' || (answer.kind === 'response' && SUCCESS.has(answer.status))) return;
       again(delivery, count, reasonOf(answer));

@@ -34,7 +34,7 @@ describe('time to live', () => {
   const inMs = (milliseconds: number) => Timestamp.fromMillis(clock.now() + milliseconds);
   const ids = async (path = 'leases'): Promise<string[]> =>
     (await db.collection(path).get()).docs.map(({ id }) => id);
-  /** What a deletion that waits for nothing needs to be done. */
+  /** Waits one event loop turn, which is enough for an unblocked deletion to finish. */
   const turn = () => new Promise((resolve) => setImmediate(resolve));
   async function waiting(count: number): Promise<void> {
     await until(
@@ -43,7 +43,7 @@ describe('time to live', () => {
     );
   }
 
-  test('deletes a document within an hour after its time, and never before', async () => {
+  test('deletes a document within an hour after it expires, and never earlier', async () => {
     await db.doc('leases/past').set({ expireAt: inMs(-DAY_MS) });
     await db.doc('leases/soon').set({ expireAt: inMs(90 * MINUTE_MS) });
     await db.doc('leases/later').set({ expireAt: inMs(45 * DAY_MS) });
@@ -60,7 +60,7 @@ describe('time to live', () => {
     assert.deepEqual([await ids(), bed.server.stats().documents, clock.timers()], [[], 0, 0]);
   });
 
-  test('leaves other collections, other fields and other types alone', async () => {
+  test('ignores other collections, other fields and values that are not timestamps', async () => {
     const expireAt = inMs(0);
     await db.doc('others/a').set({ expireAt });
     await db.doc('leases/number').set({ expireAt: 0 });
@@ -74,7 +74,7 @@ describe('time to live', () => {
     assert.deepEqual([await ids('deep/er/leases'), await ids('nested')], [[], ['leases']]);
   });
 
-  test('follows a time that is moved or taken away, in every database', async () => {
+  test('uses the latest expiry time after it is changed or removed, in every database', async () => {
     const other = bed.client('test-project', 'other');
     await other.doc('leases/a').set({ expireAt: inMs(HOUR_MS) });
     for (const id of ['moved', 'kept', 'sooner'])
@@ -90,7 +90,7 @@ describe('time to live', () => {
     assert.deepEqual(await ids(), ['kept']);
   });
 
-  test('waits for a transaction that holds the document, and leaves it alone when that renewed it', async () => {
+  test("a TTL deletion waits for a transaction's lock and skips a document that the transaction renewed", async () => {
     const doc = db.doc('leases/a');
     await doc.set({ expireAt: inMs(HOUR_MS) });
     clock.advance(2 * HOUR_MS - (clock.now() % HOUR_MS) - 1_000);
@@ -106,7 +106,7 @@ describe('time to live', () => {
     assert.deepEqual(await ids(), []);
   });
 
-  test('tries again an hour later when a transaction held the document for too long', async () => {
+  test('retries a TTL deletion an hour later if its lock wait times out', async () => {
     const doc = db.doc('leases/a');
     await doc.set({ expireAt: inMs(0) });
     clock.advance(HOUR_MS - (clock.now() % HOUR_MS) - 1_000);
@@ -122,7 +122,7 @@ describe('time to live', () => {
     assert.deepEqual(await ids(), []);
   });
 
-  test('listeners hear of it', async () => {
+  test('listeners are notified of TTL deletions', async () => {
     await db.doc('leases/a').set({ expireAt: inMs(0) });
     const sizes: number[] = [];
     const gone = new Promise<void>((resolve) => {
@@ -138,7 +138,7 @@ describe('time to live', () => {
     assert.deepEqual(sizes, [1, 0]);
   });
 
-  test('a policy that is not legal stops the start', async () => {
+  test('startFirestore rejects an invalid TTL policy', async () => {
     for (const [policies, message] of [
       [[{ collectionGroup: 'a/b', field: 'x' }], /a\/b/],
       [[{ collectionGroup: 'a', field: 'x..y' }], /x\.\.y/],

@@ -1,8 +1,7 @@
 /**
- * Time to live: documents whose time has passed are deleted by sweeps at the full hours of the clock, only while there
- * is something to expire. A deletion is a commit like any other: it waits for the locks of transactions, listeners
- * hear of it, and a document that was written since is left alone. One that could not be deleted is tried again an
- * hour later.
+ * Time to live. Sweeps delete expired documents on the full hour, and are only scheduled while some document can
+ * expire. A deletion is a normal commit: it waits for transaction locks and notifies listeners. It skips a document
+ * that was written in the meantime. A failed deletion is retried an hour later.
  */
 import { status } from '@grpc/grpc-js';
 import type { Cancel, Clock } from '../clock.ts';
@@ -20,10 +19,10 @@ export type TtlPolicy = Readonly<{ collectionGroup: string; field: string }>;
 
 type Policies = ReadonlyMap<string, FieldPath>;
 
-/** The service promises less: "typically within 24 hours" (https://firebase.google.com/docs/firestore/ttl). */
+/** The real service is slower: "typically within 24 hours" (https://firebase.google.com/docs/firestore/ttl). */
 const SWEEP_MS = 3_600_000;
 
-/** Throws for a name or a field path that is not legal, and for a second field of a collection group. */
+/** Throws if a name or field path is invalid, or if a collection group has more than one TTL field. */
 export function parsePolicies(policies: readonly TtlPolicy[]): Policies {
   const parsed = new Map<string, FieldPath>();
   for (const { collectionGroup, field } of policies) {
@@ -37,7 +36,7 @@ export function parsePolicies(policies: readonly TtlPolicy[]): Policies {
 }
 
 /**
- * A database with these policies. `log` gets a line for deletions that failed for no known reason.
+ * Creates a database that applies these TTL policies. `log` receives a line for each deletion that fails unexpectedly.
  */
 export function expiringDatabase(
   name: string,
@@ -67,7 +66,10 @@ export function expiringDatabase(
     arm(atMs);
   }
 
-  /** One timer, at the first full hour at which something is due; what has passed already is due at the next one. */
+  /**
+   * Keeps a single timer, set to the first full hour at which a document is due. An overdue document is due at the next
+   * full hour.
+   */
   function arm(dueMs: number): void {
     const atMs = Math.max(Math.ceil(dueMs / SWEEP_MS), Math.floor(clock.now() / SWEEP_MS) + 1) * SWEEP_MS;
     if (sweep !== undefined && sweep.atMs <= atMs) return;
@@ -135,7 +137,10 @@ export function expiringDatabase(
   };
 }
 
-/** It was written or deleted meanwhile, or a transaction held it for too long. */
+/**
+ * Expected deletion failures: the document was written or deleted in the meantime, or a transaction locked it for too
+ * long.
+ */
 const EXPECTED: ReadonlySet<number> = new Set([status.FAILED_PRECONDITION, status.NOT_FOUND, status.ABORTED]);
 
 function expiryOf(doc: Doc, policies: Policies): number | undefined {

@@ -1,6 +1,6 @@
 /**
- * Firestore's values as they travel and as they are kept: checked once when they come in, immutable after.
- * A value of a kind that a stored document may not hold is refused by name, never dropped.
+ * Firestore values, in the same shape on the wire and in storage. A value is validated once on arrival and is immutable
+ * afterwards. A type that a document cannot store is rejected with an error that names it, never silently dropped.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { isReserved } from './names.ts';
@@ -24,14 +24,16 @@ export type Value =
 
 export type ArrayOf = Extract<Value, { valueType: 'arrayValue' }>;
 
-/** What the wire delivers: the same shape, not yet checked. */
+/** A value from the wire that has not been validated yet. */
 export type WireValue = Value | Readonly<{ valueType?: string }> | null | undefined;
 
 /** Maps and arrays may nest this deep (https://firebase.google.com/docs/firestore/quotas, 20 levels). */
 const MAX_DEPTH = 20;
-/** Bytes of UTF-8 in a field's name (same page). */
+/** The maximum length of a field name in UTF-8 bytes, from the same quotas page. */
 const MAX_FIELD_NAME_BYTES = 1_500;
-/** Dimensions of a vector embedding (https://firebase.google.com/docs/firestore/vector-search). */
+/**
+ * The maximum number of dimensions of a vector embedding (https://firebase.google.com/docs/firestore/vector-search).
+ */
 export const MAX_VECTOR_DIMENSIONS = 2_048;
 
 export const NULL: Value = { valueType: 'nullValue', nullValue: 'NULL_VALUE' };
@@ -41,15 +43,15 @@ export const arrayOf = (values: readonly Value[]): ArrayOf => ({
   arrayValue: { values },
 });
 
-/** Fields without a prototype: a field may be called `constructor`. */
+/** Creates a fields object without a prototype, because a field may be named `constructor`. */
 export function fieldsOf(entries: Iterable<readonly [string, Value]>): Fields {
-  // V8 would give each `Object.create(null)` a hash table of its own, of three times the size.
+  // V8 would give each `Object.create(null)` object its own hash table, which is three times as large.
   const fields = Object.setPrototypeOf({}, null) as Record<string, Value>;
   for (const [name, value] of entries) fields[name] = value;
   return fields;
 }
 
-/** Checks a map of fields. `where` names it in an error. Throws INVALID_ARGUMENT. */
+/** Validates a map of fields. Throws INVALID_ARGUMENT, with `where` as the location in the message. */
 export function checkFields(fields: Readonly<Record<string, WireValue>>, where: string, depth = 0): Fields {
   const checked: [string, Value][] = [];
   for (const [name, value] of Object.entries(fields)) {
@@ -69,7 +71,7 @@ export function checkFieldName(name: string, where: string): void {
   }
 }
 
-/** Checks one value; timestamps are cut to microseconds, as the service does. Throws INVALID_ARGUMENT. */
+/** Validates one value and truncates timestamps to microseconds, as the service does. Throws INVALID_ARGUMENT. */
 export function checkValue(wire: WireValue, where: string, depth = 0): Value {
   if (!isKnown(wire)) {
     throw invalidArgument(`${where}: a value of type ${wire?.valueType ?? '(not set)'} is not accepted`);
@@ -96,7 +98,8 @@ export function checkValue(wire: WireValue, where: string, depth = 0): Value {
       );
     case 'mapValue':
       return checkMap(wire.mapValue.fields, where, depth);
-    // The commonest are copied: what the decoder makes has room for two more properties.
+    // The most common types are copied to save memory, because the decoder's objects reserve space for two more
+    // properties.
     case 'integerValue':
       return { valueType: 'integerValue', integerValue: wire.integerValue };
     case 'stringValue':
@@ -153,7 +156,7 @@ function checkGeoPoint(point: GeoPoint, where: string): Value {
   return { valueType: 'geoPointValue', geoPointValue: { latitude, longitude } };
 }
 
-/** A vector is the one map that may hold a reserved name. */
+/** A vector is the only map that may contain a reserved field name. */
 function checkMap(fields: Readonly<Record<string, WireValue>>, where: string, depth: number): Value {
   if (!Object.hasOwn(fields, '__type__')) {
     return { valueType: 'mapValue', mapValue: { fields: checkFields(fields, where, depth) } };

@@ -1,21 +1,25 @@
 /**
- * What open snapshots may still have to read: each replaced version of a document once, however many snapshots
- * are open. Nothing is kept while none is, and what the oldest one cannot need is dropped when another ends.
+ * Stores the replaced document versions that open snapshots may still read. Each version is stored once, regardless of
+ * the number of snapshots. Nothing is stored while no snapshot is open. When a snapshot closes, versions that the
+ * oldest remaining snapshot cannot need are dropped.
  */
 import type { Change } from './doc.ts';
 
 export type Versions = Readonly<{
-  /** Opens a snapshot of now. */
+  /** Opens a snapshot of the current state. */
   open(): Taken;
-  /** Notes the changes of one commit. */
+  /** Records the changes of one commit. */
   record(changes: readonly Change[]): void;
   kept(): number;
 }>;
 
 export type Taken = Readonly<{
-  /** The first change of the document since the snapshot was taken: its `before` is what the snapshot shows. */
+  /**
+   * Returns the document's first change since the snapshot was taken. Its `before` is the version that the snapshot
+   * shows.
+   */
   changeOf(name: string): Change | undefined;
-  /** Those of all documents. */
+  /** Returns the first change of every document that has changed since the snapshot was taken. */
   changes(): Iterable<Change>;
   close(): void;
 }>;

@@ -1,22 +1,23 @@
 /**
- * Which owner waits for which, and the end of deadlocks. An owner waits for the owners that its requests are blocked by.
- * A cycle that rests on mere precedence in a queue is undone by going around; one of held locks only ends with
- * the youngest owner in it: the oldest never gives way, so some work always finishes.
+ * The wait-for graph of lock owners, and deadlock resolution. An owner waits for the owners that block its requests.
+ *
+ * If a cycle depends only on a request's position in a queue, that request skips ahead. If a cycle consists of held
+ * locks, its youngest owner is aborted. The oldest owner is never aborted, so some work always finishes.
  */
 import type { Owner, Request } from './lock-types.ts';
 
 export type Resolve = Readonly<{
-  /** Tries a request again, which makes it pass over requests that wait for its own owner. */
+  /** Retries a request, which lets it skip requests that wait for its own owner. */
   retry(request: Request): void;
   abort(owner: Owner): void;
 }>;
 
 /**
- * Whether an owner waits, directly or through others, for `to`. What one question has found serves the next, so that
- * all of them together look at each owner once; it holds until anything changes.
+ * Returns a predicate that tests whether an owner waits for `to`, directly or transitively. Results are cached across
+ * calls, so each owner is visited once. The predicate is valid until the graph changes.
  */
 export function reachersOf(to: Owner): (from: Owner) => boolean {
-  // The usual case at no cost: no owner waits for one that holds nothing and stands in no other queue.
+  // Fast path for the common case: no owner can wait for an owner that holds no locks and has no other request queued.
   if (!to.hasHeld && to.requests.size <= 1) return () => false;
   const known = new Map<Owner, boolean>([[to, true]]);
   return (from) => {
@@ -36,7 +37,7 @@ export function reachersOf(to: Owner): (from: Owner) => boolean {
         queue.push(other);
       }
     }
-    // Either all that was looked at leads nowhere, or those on the way that was found lead there.
+    // Cache the result. Either no visited owner reaches `to`, or every owner on the found path does.
     if (found === undefined) for (const owner of cameFrom.keys()) known.set(owner, false);
     for (let owner = found; owner !== undefined; owner = cameFrom.get(owner)) known.set(owner, true);
     return found !== undefined;
@@ -69,7 +70,7 @@ function cycleThrough(owner: Owner): readonly Step[] | undefined {
   return undefined;
 }
 
-/** Breadth first, so the path is a shortest one. */
+/** Searches breadth first, so the result is a shortest path. */
 function pathBetween(from: Owner, to: Owner): readonly Step[] | undefined {
   if (from.requests.size === 0) return undefined;
   const cameBy = new Map<Owner, Step>();

@@ -11,7 +11,7 @@ const update = (path: string, fields: object, more: object = {}): object => ({
   ...more,
 });
 
-describe('the wire', () => {
+describe('raw Firestore gRPC calls', () => {
   let bed: TestBed;
   before(async () => {
     bed = await testBed();
@@ -28,7 +28,7 @@ describe('the wire', () => {
   const results = (answer: Answer) =>
     answer['writeResults'] as { updateTime: unknown; transformResults: Record<string, unknown>[] }[];
 
-  test('applies every transform, also as a write of its own, and reports each result', async () => {
+  test('a transform-only write applies every transform type and reports each result', async () => {
     await commit(update('t/a', { low: integer(5), high: { doubleValue: 2.5 }, same: integer(3) }));
     const transforms = [
       { fieldPath: 'low', maximum: integer(7) },
@@ -50,7 +50,7 @@ describe('the wire', () => {
     );
   });
 
-  test('writes one document several times in a commit, each on top of the one before', async () => {
+  test('a commit applies several writes to the same document in order', async () => {
     const answer = await commit(
       update('multi/a', { n: integer(1) }, { currentDocument: { exists: false } }),
       update(
@@ -67,7 +67,7 @@ describe('the wire', () => {
     );
   });
 
-  test('deletes what a mask names and the write does not carry', async () => {
+  test('an update deletes fields that are in the mask but not in the write', async () => {
     await commit(
       update('mask/a', {
         keep: integer(1),
@@ -86,7 +86,7 @@ describe('the wire', () => {
     assert.deepEqual(Object.keys(stored).length, 2);
   });
 
-  test('answers the writes of a batch one by one', async () => {
+  test('BatchWrite returns a separate status for each write', async () => {
     await commit(update('batch/a', {}));
     const writes = [
       update('batch/a', {}, { currentDocument: { exists: false } }),
@@ -101,7 +101,7 @@ describe('the wire', () => {
     await assert.rejects(bed.call('BatchWrite', { database, writes: twice }), { code: INVALID_ARGUMENT });
   });
 
-  test('answers a read time and the missing documents', async () => {
+  test('read responses include the read time, missing documents and the ID of a new transaction', async () => {
     await commit(update('reads/a', { n: integer(1) }));
     const documents = [name('reads/a'), name('reads/none')];
     const answers = await bed.call('BatchGetDocuments', {
@@ -127,7 +127,7 @@ describe('the wire', () => {
     await assert.rejects(bed.call('GetDocument', { name: name('reads/none') }), { code: NOT_FOUND });
   });
 
-  test('reads at a read time what was there then, and refuses the future', async () => {
+  test('a read with readTime returns the past version, and a future readTime is rejected', async () => {
     const first = (await commit(update('past/a', { n: integer(1) })))['commitTime'];
     const at = (readTime: unknown) =>
       bed.call('BatchGetDocuments', { database, documents: [name('past/a')], readTime });
@@ -139,7 +139,7 @@ describe('the wire', () => {
     await assert.rejects(at({ seconds: '99999999999', nanos: 0 }), { code: INVALID_ARGUMENT });
   });
 
-  test('refuses values, names, paths and writes that are not legal, by name', async () => {
+  test('Commit rejects invalid values, names, paths and writes with a specific error message', async () => {
     const refused: [object, RegExp][] = [
       [update('r/a', { v: {} }), /fields.v: a value of type \(not set\)/],
       [update('r/a', { v: { fieldReferenceValue: 'x' } }), /fieldReferenceValue/],
@@ -175,7 +175,7 @@ describe('the wire', () => {
     assert.equal(bed.server.stats().heldLocks, 0);
   });
 
-  test('answers UNIMPLEMENTED for methods that it does not have', async () => {
+  test('an unsupported method returns UNIMPLEMENTED', async () => {
     await assert.rejects(bed.call('ExecutePipeline', { database }), { code: UNIMPLEMENTED });
   });
 });

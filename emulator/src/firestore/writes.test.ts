@@ -14,7 +14,7 @@ describe('writes', () => {
   });
   after(() => bed.close());
 
-  test('give back every type of value as it was written', async () => {
+  test('every value type is read back as it was written', async () => {
     const ref = db.doc('values/all');
     const value = {
       nothing: null,
@@ -43,12 +43,12 @@ describe('writes', () => {
     assert.deepEqual(gotRest, rest);
   });
 
-  test('cut timestamps to microseconds', async () => {
+  test('timestamps are truncated to microseconds', async () => {
     await db.doc('values/time').set({ at: new Timestamp(1, 999_999_999) });
     assert.deepEqual((await db.doc('values/time').get()).get('at'), new Timestamp(1, 999_999_000));
   });
 
-  test('replace with set, keep the rest with merge, and delete fields', async () => {
+  test('set replaces a document, merge keeps other fields, and FieldValue.delete removes a field', async () => {
     const ref = db.doc('masks/one');
     await ref.set({ a: 1, b: { c: 2, d: 3 } });
     await ref.set({ b: { c: 4 } }, { merge: true });
@@ -66,7 +66,7 @@ describe('writes', () => {
     assert.deepEqual((await ref.get()).data(), { only: true });
   });
 
-  test('apply several transforms in one write, in order, nested ones too', async () => {
+  test('one write can apply several transforms, including on nested fields', async () => {
     const ref = db.doc('transforms/one');
     await ref.set({ count: 1, tags: ['a', 'b', 'a'], deep: { n: 1 } });
     const { writeTime } = await ref.update({
@@ -93,7 +93,7 @@ describe('writes', () => {
     assert.deepEqual((await ref.get()).get('tags'), ['b', 'c']);
   });
 
-  test('saturate an integer sum', async () => {
+  test('increment saturates at the largest 64-bit integer', async () => {
     const ref = db.doc('transforms/large');
     const precise = bed.client();
     precise.settings({ useBigInt: true });
@@ -102,7 +102,7 @@ describe('writes', () => {
     assert.equal((await precise.doc(ref.path).get()).get('n'), 9_223_372_036_854_775_807n);
   });
 
-  test('answer each failed precondition with its own code', async () => {
+  test('each kind of failed precondition has its own status code', async () => {
     const ref = db.doc('preconditions/one');
     await assert.rejects(ref.update({ n: 1 }), { code: NOT_FOUND });
     const first = await ref.create({ n: 1 });
@@ -118,7 +118,7 @@ describe('writes', () => {
     assert.equal((await ref.get()).exists, false);
   });
 
-  test('leave nothing of a commit in which one write fails', async () => {
+  test('a commit applies none of its writes if one write fails', async () => {
     const batch = db.batch();
     batch
       .set(db.doc('atomic/a'), { n: 1 })
@@ -128,7 +128,7 @@ describe('writes', () => {
     assert.equal((await db.collection('atomic').get()).size, 0);
   });
 
-  test('let one of fifty creates of a document win', async () => {
+  test('exactly one of 50 concurrent creates of a document succeeds', async () => {
     const results = await Promise.allSettled(
       Array.from({ length: 50 }, (_, i) => db.doc('race/one').create({ i })),
     );
@@ -139,7 +139,7 @@ describe('writes', () => {
     assert.equal(codes.filter((code) => code === ALREADY_EXISTS).length, 49);
   });
 
-  test('give every commit a later time, the same one to all its writes', async () => {
+  test('commit times increase, and all writes in a commit share one time', async () => {
     const times: bigint[] = [];
     for (let i = 0; i < 20; i++) {
       const batch = db.batch();
@@ -156,7 +156,7 @@ describe('writes', () => {
     );
   });
 
-  test('keep the update time of a document that a write leaves as it was', async () => {
+  test("a write that changes nothing keeps the document's update time", async () => {
     const ref = db.doc('empty-updates/one');
     const first = await ref.set({ n: 1 });
     const same = await ref.set({ n: 1 });
@@ -165,7 +165,7 @@ describe('writes', () => {
     assert.ok(changed.writeTime.valueOf() > first.writeTime.valueOf());
   });
 
-  test('write in bulk, each write by itself', async () => {
+  test('a failed write in a BulkWriter does not affect the other writes', async () => {
     await db.doc('bulk/3').set({ taken: true });
     const writer = db.bulkWriter();
     writer.onWriteError(() => false);
@@ -178,7 +178,7 @@ describe('writes', () => {
     assert.equal((await db.collection('bulk').get()).size, 50);
   });
 
-  test('delete a tree of collections', async () => {
+  test("recursiveDelete removes a collection's descendants but no other collection", async () => {
     await Promise.all([db.doc('tree/a').set({}), db.doc('tree/a/b/c').set({}), db.doc('trees/x').set({})]);
     assert.deepEqual(
       (await db.doc('tree/a').listCollections()).map(({ id }) => id),
@@ -189,7 +189,7 @@ describe('writes', () => {
     assert.equal((await db.doc('trees/x').get()).exists, true);
   });
 
-  test('refuse what the service refuses', async () => {
+  test('rejects oversized documents and commits, reserved names, nested arrays and 501 transforms', async () => {
     const set = (path: string, data: object): Promise<unknown> => db.doc(path).set(data);
     await assert.rejects(set('limits/large', { text: 'x'.repeat(1_048_576) }), { code: INVALID_ARGUMENT });
     await assert.rejects(
@@ -209,14 +209,14 @@ describe('writes', () => {
     assert.equal((await db.collection('limits').get()).size, 0);
   });
 
-  test('keep projects and databases apart', async () => {
+  test('each project and database has separate documents', async () => {
     await db.doc('apart/one').set({ n: 1 });
     assert.equal((await bed.client('another-project').doc('apart/one').get()).exists, false);
     assert.equal((await bed.client('test-project', 'second').doc('apart/one').get()).exists, false);
     assert.equal((await bed.client().doc('apart/one').get()).exists, true);
   });
 
-  test('forget everything on clear', async () => {
+  test('clear() deletes all documents', async () => {
     await db.doc('cleared/one').set({ n: 1 });
     bed.server.clear();
     assert.equal((await db.doc('cleared/one').get()).exists, false);

@@ -1,6 +1,6 @@
 /**
- * The writes of a commit: read from the wire, and planned against a view. A plan changes nothing: it is the
- * list of changes that a commit applies at once, so a write that fails leaves nothing of the others.
+ * Parses the writes of a commit and plans them against a view. Planning has no side effects. It produces a list of
+ * changes that the commit applies atomically, so if one write fails, no write is applied.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Change, Doc } from './doc.ts';
@@ -35,23 +35,26 @@ export type WireWrite = Readonly<{
 export type Write = Readonly<{
   name: DocumentName;
   precondition: Precondition | undefined;
-  /** The document's fields after the write; undefined deletes it. */
+  /** Returns the document's fields after the write, or undefined to delete the document. */
   edit(fields: Fields): Fields | undefined;
   transforms: readonly Transform[];
 }>;
 
 export type Plan = Readonly<{
   changes: readonly Change[];
-  /** One for each write. The update time is undefined after a delete. */
+  /** One result per write. The update time is undefined after a delete. */
   results: readonly Readonly<{
     updateTime: Microseconds | undefined;
     transformResults: readonly Value[];
-    /** As it is after all the writes. */
+    /** The document after all writes of the commit. */
     doc: Doc | undefined;
   }>[];
 }>;
 
-/** Field transforms of one document in one commit (https://firebase.google.com/docs/firestore/quotas). */
+/**
+ * The maximum number of field transforms on one document in one commit
+ * (https://firebase.google.com/docs/firestore/quotas).
+ */
 const MAX_TRANSFORMS = 500;
 
 export function parseWrite(wire: WireWrite, database: string): Write {
@@ -79,7 +82,7 @@ export function parseWrite(wire: WireWrite, database: string): Write {
   throw invalidArgument(`the write operation ${wire.operation ?? '(not set)'} is not known`);
 }
 
-/** What the writes would do to the view, in order. Throws the error of the first one that fails. */
+/** Computes the effect of applying the writes to the view in order. Throws the error of the first write that fails. */
 export function planWrites(
   view: View,
   writes: readonly Write[],
@@ -125,7 +128,7 @@ function applyWrite(
   return { after, transformResults: results };
 }
 
-/** A write that leaves a document as it was keeps its update time (google.firestore.v1.WriteResult). */
+/** A write that changes nothing keeps the document's update time (google.firestore.v1.WriteResult). */
 function withoutEmptyUpdate(change: Change): Change {
   const { before, after } = change;
   const unchanged =

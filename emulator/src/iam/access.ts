@@ -1,11 +1,11 @@
 /**
- * What a caller may do by a policy. Only what the stack can know counts: a group has no members here, a custom role no
- * permissions, and a binding with a condition gives nothing, because no condition is evaluated.
+ * Decides whether a policy grants a caller a permission. The local stack has no group memberships or custom role
+ * definitions and does not evaluate conditions. Groups, custom roles and conditional bindings therefore grant nothing.
  */
 import type { Policy } from './policy.ts';
 import { permissionsOf } from './roles.ts';
 
-/** `caller` as in `serviceAccount:a@p.iam.gserviceaccount.com`. */
+/** `caller` is a member string such as `serviceAccount:a@p.iam.gserviceaccount.com`. */
 export function isPermitted({ bindings }: Policy, caller: string, permission: string): boolean {
   return bindings.some(
     ({ role, members, condition }) =>

@@ -37,13 +37,13 @@ const grant = (role: string, member = ME) => ({ bindings: [{ role, members: [mem
 const NOT_AUTHORIZED = { code: 7, details: 'User not authorized to perform this action.' };
 const publish = (pubsub: PubSub) => pubsub.topic('orders').publishMessage({ data: Buffer.from('x') });
 
-test('without a caller a policy is kept and refuses nothing', async (t) => {
+test('policies are not enforced if the stack has no caller configured', async (t) => {
   const { pubsub } = await stackOf(t);
   await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.viewer', 'user:other@example.com'));
   await publish(pubsub);
 });
 
-test('a named caller needs the permission of each method, on the resource', async (t) => {
+test("a configured caller needs each method's permission on the resource", async (t) => {
   const { pubsub } = await stackOf(t, ME);
   const topic = pubsub.topic('orders');
   await assert.rejects(publish(pubsub), NOT_AUTHORIZED);
@@ -59,7 +59,7 @@ test('a named caller needs the permission of each method, on the resource', asyn
   await assert.rejects(publish(pubsub), NOT_AUTHORIZED);
 });
 
-test('a stream is refused without the permission to consume, and goes on with it', async (t) => {
+test('streaming pull fails without the consume permission and works once it is granted', async (t) => {
   const { pubsub } = await stackOf(t, ME);
   await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.publisher'));
   await publish(pubsub);
@@ -80,14 +80,14 @@ test('a stream is refused without the permission to consume, and goes on with it
   await allowed.close();
 });
 
-test('the owner of a topic may detach a subscription of others', async (t) => {
+test('detachSubscription requires a permission on the topic, not on the subscription', async (t) => {
   const { pubsub } = await stackOf(t, ME);
   await assert.rejects(pubsub.detachSubscription('billing'), NOT_AUTHORIZED);
   await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.editor'));
   await pubsub.detachSubscription('billing');
 });
 
-test('Cloud Tasks names the permission that is missing, over gRPC and REST', async (t) => {
+test('a Cloud Tasks permission error names the missing permission, over gRPC and REST', async (t) => {
   const { stack, tasks } = await stackOf(t, ME);
   const message = `The principal (user or service account) lacks IAM permission "cloudtasks.tasks.create" for the resource "${QUEUE}" (or the resource may not exist).`;
   const task = {
@@ -105,7 +105,7 @@ test('Cloud Tasks names the permission that is missing, over gRPC and REST', asy
   await assert.rejects(tasks.call('DeleteTask', { name }), { code: 7 });
 });
 
-test('a condition, which nothing here evaluates, is refused where policies are enforced', async (t) => {
+test('setPolicy rejects a conditional binding with UNIMPLEMENTED if policies are enforced', async (t) => {
   const { pubsub } = await stackOf(t, ME);
   const [binding] = grant('roles/pubsub.publisher').bindings;
   const policy = { version: 3, bindings: [{ ...binding, condition: { expression: 'true' } }] };
@@ -145,7 +145,7 @@ test('policies are saved, loaded and reset with the stack', async (t) => {
   assert.deepEqual(await all(), before);
 });
 
-test('knows members by their kind', () => {
+test('isPermitted matches user, domain and allAuthenticatedUsers members but not groups', () => {
   const permitted = (member: string, caller: string): boolean =>
     isPermitted(
       {
@@ -164,7 +164,7 @@ test('knows members by their kind', () => {
   assert.ok(!permitted('domain:ample.com', 'user:a@example.com'));
 });
 
-test('basic roles read, write and own', () => {
+test('the owner, editor and viewer roles grant their expected permissions', () => {
   const has = (role: string, permission: string): boolean =>
     isPermitted(
       { version: 1, etag: Buffer.alloc(0), bindings: [{ role, members: ['allUsers'] }] },
@@ -179,7 +179,7 @@ test('basic roles read, write and own', () => {
   assert.ok(!has('projects/p/roles/mine', 'pubsub.topics.publish'));
 });
 
-test('a policy takes a Kubernetes service account as a member', async (t) => {
+test('a policy accepts a Kubernetes service account as a member', async (t) => {
   const { pubsub } = await stackOf(t);
   const member = 'serviceAccount:demo-project.svc.id.goog[shop/worker]';
   const [policy] = await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.publisher', member));

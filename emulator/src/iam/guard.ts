@@ -1,6 +1,6 @@
 /**
- * Enforces policies: refuses a call for which its caller has no permission, before anything of it is carried out. Only
- * policies of resources are known here. What is asked of a project, such as a list or a new topic, is permitted.
+ * Enforces IAM policies by rejecting an unauthorized call before it runs. Only resource-level policies exist here, so
+ * project-level calls, such as listing or creating topics, are always allowed.
  */
 import type { sendUnaryData, ServerDuplexStream, ServerUnaryCall, UntypedHandleCall } from '@grpc/grpc-js';
 import { failStream, onFirstRequest } from '../faults/streams.ts';
@@ -8,19 +8,19 @@ import type { Intercept } from '../edge/grpc-server.ts';
 import { isPermitted } from './access.ts';
 import type { IamPorts } from './methods.ts';
 
-/** For each method the permissions that it needs, and the fields of its request that name the resources. */
+/** Maps each method to its required permissions and the request fields that name the resources. */
 export type Needs = Readonly<Record<string, readonly Need[]>>;
 export type Need = Readonly<{ permission: string; path: string }>;
 
 export const need = (permission: string, path: string): Need => ({ permission, path });
 
-/** An error for a call that is not permitted. */
+/** Returns an error if the call is not permitted. */
 export type Check = (method: string, request: unknown) => Error | undefined;
 
 export type CheckPorts = IamPorts &
   Readonly<{
     needs: Needs;
-    /** The resource whose policy counts, for a name in a request; '' for none. */
+    /** Maps a resource name from a request to the resource whose policy applies, or to '' if there is none. */
     owner: (name: string, permission: string) => string;
     refusal: (permission: string, resource: string) => Error;
   }>;
@@ -32,7 +32,7 @@ export function checkCalls({ needs, policies, resource, caller, owner, refusal }
     for (const { permission, path } of needs[method] ?? []) {
       const name = owner(valueAt(request, path), permission);
       const holder = name === '' ? undefined : holderOf(() => resource(name).holder);
-      // What is not there is for the method itself to say.
+      // If the resource does not exist, the method itself reports that.
       if (holder !== undefined && !isPermitted(policies.get(holder), member, permission)) {
         return refusal(permission, name);
       }
@@ -57,7 +57,10 @@ function valueAt(request: unknown, path: string): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** Around the handlers of a server; `inner` is what else stands around them. */
+/**
+ * Returns an interceptor that checks permissions before each handler. `inner` is another interceptor to combine it
+ * with.
+ */
 export function guardCalls(check: Check, inner?: Intercept): Intercept {
   return (name, definition, handler, cut) => {
     const guarded = definition.requestStream
@@ -78,7 +81,7 @@ function guardUnary(check: Check, name: string, plain: UntypedHandleCall): Untyp
   };
 }
 
-/** What a stream is about stands in its first request. */
+/** A stream is authorized by its first request, which names the resource. */
 function guardStream(check: Check, name: string, plain: UntypedHandleCall): UntypedHandleCall {
   const handler = plain as (call: ServerDuplexStream<unknown, unknown>) => void;
   return (call: ServerDuplexStream<unknown, unknown>): void => {

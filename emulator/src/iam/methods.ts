@@ -1,7 +1,7 @@
 /**
- * The three methods of google.iam.v1.IAMPolicy over the resources of one server, as plain functions that throw a
- * StatusError. The project's administrator calls them: with a caller named they are not refused, since no policy could ever
- * be put in place otherwise; TestIamPermissions answers for that caller.
+ * The three methods of google.iam.v1.IAMPolicy for one server's resources, as plain functions that throw a StatusError.
+ * They run as the project's administrator and are never denied, because otherwise no policy could be set.
+ * TestIamPermissions reports the permissions of the configured caller.
  */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';
@@ -10,12 +10,12 @@ import type { Policies } from './policies.ts';
 import type { GivenPolicy, Policy } from './policy.ts';
 import { PERMISSIONS, type Collection } from './roles.ts';
 
-/** The caller whose rights count, as a member of a policy. Undefined: everything is permitted. */
+/** Returns the current caller as a policy member string. Undefined means that everything is permitted. */
 export type CallerNow = () => string | undefined;
 
 export type IamPorts = Readonly<{
   policies: Policies;
-  /** The object that stands for the resource. Throws NOT_FOUND, or INVALID_ARGUMENT for a name that cannot be. */
+  /** Returns the object that represents the resource. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   resource(name: string): Readonly<{ collection: Collection; holder: object }>;
   caller: CallerNow;
 }>;
@@ -25,7 +25,7 @@ type SetRequest = ByResource &
   Readonly<{ policy: GivenPolicy | null; updateMask: Readonly<{ paths: readonly string[] }> | null }>;
 type TestRequest = ByResource & Readonly<{ permissions: readonly string[] }>;
 
-/** Those that a mask can name; none named is all of them. */
+/** The fields that an update mask may name. An empty mask means all of them. */
 const CHANGEABLE: readonly string[] = ['bindings', 'etag', 'version'];
 
 export function iamMethods({ policies, resource, caller }: IamPorts) {
@@ -46,7 +46,7 @@ export function iamMethods({ policies, resource, caller }: IamPorts) {
       return policies.set(holder, given);
     },
 
-    /** Nothing for a resource that is not there, which is no error (google/iam/v1/iam_policy.proto). */
+    /** For a missing resource, returns no permissions instead of an error (google/iam/v1/iam_policy.proto). */
     testIamPermissions: ({
       resource: name,
       permissions,

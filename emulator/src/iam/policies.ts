@@ -1,32 +1,32 @@
 /**
- * The policies of resources, in memory. A policy lives as long as its resource does: it is kept by the object that stands
- * for the resource, so that another one of the same name begins without a policy.
+ * Stores IAM policies in memory. A policy is keyed by the resource's object, not by its name, so a recreated resource
+ * starts without a policy.
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import { checkedBindings, versionOf, type GivenPolicy, type Policy } from './policy.ts';
 
 export type Policies = Readonly<{
-  /** An empty one where none was set. */
+  /** Returns an empty policy if none was set. */
   get(resource: object): Policy;
   /**
-   * Throws as `checkedBindings` does, and ABORTED when `etag` is given and is not that of the policy now: another
-   * caller has changed it between a read and this write.
+   * Throws the errors of `checkedBindings`. Throws ABORTED if `etag` is given and is stale, which means that another
+   * caller changed the policy after it was read.
    */
   set(resource: object, given: GivenPolicy): Policy;
-  /** Undefined where none was set. */
+  /** Returns undefined if no policy was set. */
   find(resource: object): Policy | undefined;
-  /** As it was saved. */
+  /** Stores a saved policy unchanged, including its etag. */
   restore(resource: object, policy: Policy): void;
 }>;
 
-/** Of a policy that was never set, as the service gives it: ACAB in base64. */
+/** The policy that the service returns if none was set. Its etag is ACAB in base64. */
 const UNSET: Policy = { version: 0, bindings: [], etag: Buffer.from('ACAB', 'base64') };
 
 export function createPolicies(now: () => number): Policies {
   const held = new WeakMap<object, Policy>();
   let lastMicros = 0n;
-  // As the service's: a byte 7, and microseconds, which rise with every change.
+  // Uses the service's etag format: the byte 7, then a microsecond timestamp that increases with every change.
   const freshEtag = (): Buffer => {
     const micros = BigInt(Math.floor(now())) * 1_000n;
     lastMicros = micros > lastMicros ? micros : lastMicros + 1n;
@@ -51,7 +51,7 @@ export function createPolicies(now: () => number): Policies {
   };
 }
 
-/** In the words of the service: https://github.com/pulumi/pulumi-google-native/issues/862 */
+/** Uses the service's wording: https://github.com/pulumi/pulumi-google-native/issues/862 */
 const changed = (expected: Buffer, etag: Buffer): StatusError =>
   new StatusError(
     status.ABORTED,

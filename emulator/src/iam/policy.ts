@@ -1,11 +1,11 @@
 /**
- * What a policy can be (google/iam/v1/policy.proto): roles with the principals that have them. A policy that is refused is
- * refused as a whole.
+ * IAM policy types and validation (google/iam/v1/policy.proto). A policy binds roles to principals. One invalid binding
+ * rejects the whole policy.
  */
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import { isRole } from './roles.ts';
 
-/** A logical expression that is kept and given back, and never evaluated here. */
+/** A condition expression. The emulator stores and returns it but never evaluates it. */
 type Condition = Readonly<{
   expression: string;
   title: string;
@@ -22,7 +22,7 @@ export type Binding = Readonly<{
 /** google.iam.v1.Policy. */
 export type Policy = Readonly<{ version: number; bindings: readonly Binding[]; etag: Buffer }>;
 
-/** As a request has it. */
+/** A policy as it appears in a request. */
 export type GivenPolicy = Readonly<{
   version?: number;
   bindings?: readonly Binding[];
@@ -30,13 +30,16 @@ export type GivenPolicy = Readonly<{
   etag?: Buffer;
 }>;
 
-/** Of all occurrences in a policy: google/iam/v1/policy.proto. */
+/** The maximum number of members across all bindings, counting repeats (google/iam/v1/policy.proto). */
 const MAX_MEMBERS = 1_500;
 const VERSIONS: readonly number[] = [0, 1, 3];
 const MEMBER =
   /^(?:allUsers|allAuthenticatedUsers|(?:user|serviceAccount|group):[^@\s]+@[^@\s]+|serviceAccount:[^@\s]+\.svc\.id\.goog\[[^/\s]+\/[^/\s]+\]|domain:[^@\s]+|deleted:\S+|principal(?:Set)?:\/\/\S+|project(?:Owner|Editor|Viewer):\S+)$/;
 
-/** Throws INVALID_ARGUMENT for what no policy is, and UNIMPLEMENTED for audit logs. */
+/**
+ * Validates a policy and returns its bindings. Throws INVALID_ARGUMENT for an invalid policy and UNIMPLEMENTED for
+ * audit configs.
+ */
 export function checkedBindings(given: GivenPolicy): readonly Binding[] {
   const { version = 0, bindings = [], auditConfigs = [] } = given;
   if (auditConfigs.length > 0) throw unimplemented('policy.audit_configs is not implemented by this server');
@@ -70,6 +73,8 @@ function checkMember(member: string): void {
   );
 }
 
-/** The service shows a version only where there is something to read. */
+/**
+ * Returns the version that the service reports: 3 with conditions, 1 with other bindings, and 0 for an empty policy.
+ */
 export const versionOf = (bindings: readonly Binding[]): number =>
   bindings.some(({ condition }) => condition) ? 3 : bindings.length > 0 ? 1 : 0;

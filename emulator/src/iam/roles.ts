@@ -1,12 +1,13 @@
 /**
- * The permissions of Pub/Sub and Cloud Tasks, and which of them the predefined and basic roles have:
- * https://cloud.google.com/pubsub/docs/access-control#roles and https://cloud.google.com/tasks/docs/reference-access-control.
- * What a custom role has is defined elsewhere in a project: it can be granted here, and gives nothing.
+ * The permissions of Pub/Sub and Cloud Tasks, and the predefined and basic roles that grant them:
+ * https://cloud.google.com/pubsub/docs/access-control#roles and
+ * https://cloud.google.com/tasks/docs/reference-access-control. A custom role can be bound but grants nothing, because
+ * its definition is not available here.
  */
 const permissions = (prefix: string, verbs: string): readonly string[] =>
   verbs.split(' ').map((verb) => `${prefix}.${verb}`);
 
-/** By the collection that a resource is in. */
+/** The valid permissions for each resource collection. */
 export const PERMISSIONS = {
   topics: permissions(
     'pubsub.topics',
@@ -62,13 +63,13 @@ const ROLES: Readonly<Record<string, readonly string[]>> = {
   'roles/cloudtasks.taskRunner': ['cloudtasks.tasks.fullView', 'cloudtasks.tasks.run'],
 };
 
-/** Nothing for a role that is not known. */
+/** Returns an empty list for an unknown role. */
 export const permissionsOf = (role: string): readonly string[] => ROLES[role] ?? [];
 
 const CUSTOM = /^(?:projects|organizations)\/[^/\s]+\/roles\/[\w.]+$/;
 const OURS = /^roles\/(?:pubsub|cloudtasks)\./;
 
-/** Whether it can be granted. Roles of other services are known by their form alone. */
+/** Whether the role can be used in a binding. For roles of other services, only the name format is checked. */
 export function isRole(role: string): boolean {
   if (Object.hasOwn(ROLES, role) || CUSTOM.test(role)) return true;
   return /^roles\/[a-zA-Z][\w.]*$/.test(role) && !OURS.test(role);

@@ -1,8 +1,8 @@
-/** Policies in saved state, in Google's JSON form. */
+/** Converts IAM policies to and from saved state, in Google's JSON format. */
 import { accepted, bytes, list, meaningful, optional, record, text, whole } from '../saved-json.ts';
 import { checkedBindings, versionOf, type Policy } from './policy.ts';
 
-/** Undefined where none was set. */
+/** Returns undefined if no policy was set. */
 export const savePolicy = (policy: Policy | undefined): object | undefined =>
   policy && {
     ...meaningful({
@@ -22,13 +22,13 @@ const CONDITION = record({
 });
 const BINDING = record({ role: text, members: list(text), condition: optional(CONDITION, null) });
 
-/** A field of a saved resource. */
+/** Parses the optional policy field of a saved resource. */
 export const POLICY = optional(
   record({ version: optional(whole(0, 3), 0), bindings: optional(list(BINDING), []), etag: bytes }),
   undefined,
 );
 
-/** Throws an error of one line that names the place. */
+/** Validates a saved policy. Throws a one-line error that gives the location. */
 export function readPolicy(saved: ReturnType<typeof POLICY>, place: string): Policy | undefined {
   if (saved === undefined) return undefined;
   const bindings = accepted(`${place}.iamPolicy`, () => checkedBindings(saved));

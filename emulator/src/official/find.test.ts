@@ -8,11 +8,11 @@ import { findOfficial } from './find.ts';
 type Machine = Readonly<{
   root: string;
   env: NodeJS.ProcessEnv;
-  /** An empty file; with a text, a program of the shell. Returns its path. */
+  /** Creates an empty file, or an executable shell script if `program` is given. Returns its path. */
   put(path: string, program?: string): string;
 }>;
 
-/** A machine with nothing on it but the shell; a java if its version is given. */
+/** Creates a fake machine with nothing installed. If `javaVersion` is given, it has a fake `java`. */
 function machine(t: TestContext, javaVersion?: string): Machine {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'official-')));
   t.after(() => rmSync(root, { recursive: true }));
@@ -48,7 +48,7 @@ function missing(env: NodeJS.ProcessEnv): string {
   return found.missing;
 }
 
-test('follows gcloud to its SDK folder, without running it', (t) => {
+test('findOfficial locates the SDK through the gcloud symlink, without running gcloud', (t) => {
   const here = machine(t, '17.0.15');
   const jars = withSdk(here);
   const snapshot = [{ id: 'cloud-firestore-emulator', version: { version_string: '1.19.9' } }];
@@ -65,7 +65,7 @@ test('follows gcloud to its SDK folder, without running it', (t) => {
   });
 });
 
-test('asks gcloud where it is a wrapper, and takes CLOUDSDK_ROOT_DIR before it', (t) => {
+test('findOfficial runs `gcloud info` if gcloud is a wrapper script, unless CLOUDSDK_ROOT_DIR is set', (t) => {
   const here = machine(t, '21');
   const jars = { pubsub: here.put(SDK_JARS.pubsub), firestore: here.put(SDK_JARS.firestore) };
   here.put('bin/gcloud', `[ "$1" = info ] && echo ${join(here.root, 'sdk')}`);
@@ -77,7 +77,7 @@ test('asks gcloud where it is a wrapper, and takes CLOUDSDK_ROOT_DIR before it',
   assert.deepEqual(findOfficial({ env }), expected);
 });
 
-test("takes the newest in firebase-tools' cache before gcloud's", (t) => {
+test("findOfficial prefers the newest jars in the firebase-tools cache to gcloud's jars", (t) => {
   const here = machine(t, '17');
   withSdk(here);
   const library = (version: string): string =>
@@ -90,7 +90,7 @@ test("takes the newest in firebase-tools' cache before gcloud's", (t) => {
   assert.deepEqual(found.ok && found.jars, { pubsub, firestore });
 });
 
-test("takes what firebase-tools' variables name before all else, launcher script or jar", (t) => {
+test('findOfficial prefers the *_EMULATOR_BINARY_PATH variables, which can name a script or a jar', (t) => {
   const here = machine(t, '17');
   withSdk(here);
   const jar = here.put('own/lib/cloud-pubsub-emulator-0.9.0-all.jar');
@@ -111,7 +111,7 @@ test("takes what firebase-tools' variables name before all else, launcher script
   assert.deepEqual(found.ok && found.jars, { firestore: beside });
 });
 
-test('does not pass over a variable that leads nowhere', (t) => {
+test('findOfficial reports an environment variable that points to a missing path', (t) => {
   const here = machine(t, '17');
   withSdk(here);
   const env = { ...here.env, PUBSUB_EMULATOR_BINARY_PATH: '/nowhere/x' };
@@ -119,7 +119,7 @@ test('does not pass over a variable that leads nowhere', (t) => {
   assert.equal(missing({ ...here.env, JAVA_HOME: '/nowhere' }), 'JAVA_HOME has no bin/java: /nowhere');
 });
 
-test('says in one line what is missing and what to install', (t) => {
+test('findOfficial reports in one line which requirements are missing and how to install them', (t) => {
   const nothing = machine(t);
   assert.equal(
     missing(nothing.env),
@@ -136,7 +136,7 @@ test('says in one line what is missing and what to install', (t) => {
   assert.ok(findOfficial({ services: ['pubsub'], env: half.env }).ok, 'the other one can be had');
 });
 
-test('says that a Java is too old, the old way of counting included', (t) => {
+test('findOfficial reports a Java older than 11, including a version in the 1.8 format', (t) => {
   for (const [version, counted] of [
     ['1.8.0_402', 8],
     ['10.0.2', 10],
@@ -147,7 +147,7 @@ test('says that a Java is too old, the old way of counting included', (t) => {
   }
 });
 
-test("takes JAVA_HOME's java before the one on the PATH", (t) => {
+test('findOfficial prefers the java in JAVA_HOME to the java on the PATH', (t) => {
   const here = machine(t, '1.8.0_402');
   withSdk(here);
   const java = here.put('jdk/bin/java', `echo 'java version "25"' >&2`);

@@ -9,12 +9,12 @@ import { findJava } from './java.ts';
 
 export type FoundOfficial<S extends OfficialService = OfficialService> = Readonly<{
   ok: true;
-  /** The command. */
+  /** The command that runs Java. */
   java: string;
-  /** Its feature version: 11, 17, 21 … */
+  /** The Java feature version, such as 11, 17 or 21. */
   javaVersion: number;
   jars: Readonly<Record<S, string>>;
-  /** For people: `Pub/Sub 0.8.20 and Firestore 1.19.9 on Java 17`. */
+  /** A human-readable summary, such as `Pub/Sub 0.8.20 and Firestore 1.19.9 on Java 17`. */
   versions: string;
 }>;
 
@@ -28,7 +28,7 @@ export type FindOptions<S extends OfficialService> = Readonly<{
 }>;
 
 const TITLES: Readonly<Record<OfficialService, string>> = { pubsub: 'Pub/Sub', firestore: 'Firestore' };
-/** Their names for `gcloud components install`. */
+/** The emulators' component names for `gcloud components install`. */
 const COMPONENTS: Readonly<Record<OfficialService, string>> = {
   pubsub: 'pubsub-emulator',
   firestore: 'cloud-firestore-emulator',

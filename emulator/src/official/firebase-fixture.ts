@@ -30,7 +30,7 @@ export async function startFirebase(
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const exited = once(firebase, 'exit');
-  // After SIGKILL its two JVMs would go on running.
+  // Use SIGTERM, because SIGKILL would leave its two JVMs running.
   t.after(() => (firebase.kill('SIGTERM'), exited));
   let written = '';
   for (const stream of [firebase.stdout, firebase.stderr]) {
@@ -46,7 +46,10 @@ export async function startFirebase(
   return () => written;
 }
 
-/** Variables that lead firebase-tools to gcloud's jars. It wants a script for one, and a main class in the other. */
+/**
+ * Returns environment variables that point firebase-tools to gcloud's jars. It needs a script for Pub/Sub, and a jar
+ * with a main class for Firestore.
+ */
 function withoutDownloads(t: TestContext, { java, jars }: FoundOfficial): NodeJS.ProcessEnv {
   const path = folder(t);
   writeFileSync(path('pubsub'), `#!/bin/sh\nexec '${java}' -jar '${jars.pubsub}' "$@"\n`);
@@ -67,7 +70,7 @@ function withoutDownloads(t: TestContext, { java, jars }: FoundOfficial): NodeJS
 function isolated(t: TestContext): NodeJS.ProcessEnv {
   const path = folder(t);
   mkdirSync(path('configstore'));
-  // A recent message of the day is not fetched again.
+  // A recent fetch time keeps firebase-tools from downloading its message of the day.
   writeFileSync(path('configstore/firebase-tools.json'), JSON.stringify({ motd: { fetched: Date.now() } }));
   // If its Pub/Sub emulator stops slowly, firebase-tools kills every such emulator that `ps` lists.
   mkdirSync(path('bin'));

@@ -1,6 +1,7 @@
 /**
- * `npm run test:firebase`: the toolkit beside `firebase emulators:start`, as emulator/firebase/README.md describes it.
- * Skipped with a line where firebase-tools or Google's emulators are not installed. It takes the ports of firebase.json.
+ * `npm run test:firebase`: runs the toolkit alongside `firebase emulators:start`, as described in
+ * emulator/firebase/README.md. The test is skipped if firebase-tools or Google's emulators are not installed. It uses
+ * the ports in firebase.json.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -34,7 +35,7 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   t.after(() => Promise.all([pubsub.close(), firestore.terminate()]));
   const publish = (text: string, attributes: Record<string, string>): Promise<string> =>
     pubsub.topic('pipeline-in').publishMessage({ data: Buffer.from(text), attributes });
-  // Google's emulator numbers messages in the order of their publishes.
+  // Google's emulator assigns message IDs in publish order.
   const arrivals = async (count: number) => {
     const read = async () => (await firestore.collection('arrivals').get()).docs;
     await until(

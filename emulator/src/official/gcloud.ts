@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 
-/** Undefined where gcloud is not installed. */
+/** Returns undefined if gcloud is not installed. */
 export function sdkRoot(env: NodeJS.ProcessEnv): string | undefined {
   const named = env['CLOUDSDK_ROOT_DIR'];
   if (named !== undefined && named !== '') return named;
@@ -25,7 +25,7 @@ function asked(gcloud: string, env: NodeJS.ProcessEnv): string | undefined {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
     timeout: 30_000,
-    // A .cmd file is no program of its own.
+    // Windows can only run a .cmd file through a shell.
     shell: process.platform === 'win32',
   });
   return status === 0 && stdout.trim() !== '' ? stdout.trim() : undefined;

@@ -9,9 +9,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 
 export type Guard = Readonly<{
   pid: number | undefined;
-  /** Settles when the guard is no more, whether it was dismissed or ended from outside. */
+  /** Resolves when the guard process has exited, whether it was dismissed or killed. */
   gone: Promise<void>;
-  /** The process has ended: its number may soon be another's. */
+  /** Stops the guard. Call this when the child has exited, because its PID may be reused. */
   dismiss(): void;
 }>;
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, join, sep } from 'node:path';
 
-/** Undefined where neither says it. */
+/** Returns undefined if neither source has a version. */
 export function jarVersion(jar: string, component: string): string | undefined {
   const named = /-v?(\d+(?:\.\d+)+)(?:-all)?\.jar$/.exec(basename(jar))?.[1];
   if (named !== undefined) return named;
@@ -16,7 +16,7 @@ export function jarVersion(jar: string, component: string): string | undefined {
     };
     return snapshot.components.find(({ id }) => id === component)?.version.version_string;
   } catch {
-    // Not gcloud's folder, or a form of another time: an unknown version is no reason not to start.
+    // The folder is not gcloud's, or the metadata format has changed. An unknown version must not prevent startup.
     return undefined;
   }
 }

@@ -9,10 +9,12 @@ import { basename, dirname, join } from 'node:path';
 export type OfficialService = 'pubsub' | 'firestore';
 
 type Jar = Readonly<{
-  /** What firebase-tools reads it from: a launcher script for Pub/Sub, a jar for Firestore. */
+  /**
+   * The environment variable that firebase-tools reads. It names a launcher script for Pub/Sub and a jar for Firestore.
+   */
   variable: string;
   name: RegExp;
-  /** Below `platform` of the SDK. */
+  /** The jar's folder, relative to the SDK's `platform` folder. */
   sdkFolder: string;
 }>;
 
@@ -29,10 +31,13 @@ const JARS: Readonly<Record<OfficialService, Jar>> = {
   },
 };
 
-/** What `findJar` says: the jar's path, or a line about a variable that leads nowhere; neither: it is not installed. */
+/**
+ * The result of `findJar`: the jar's path, or an error message about an invalid variable. It is empty if the jar is not
+ * installed.
+ */
 export type JarSearch = Readonly<{ path: string } | { wrong: string } | { path?: never }>;
 
-/** `sdkRoot` is asked only when nothing of firebase-tools is there. */
+/** Calls `sdkRoot` only if neither the variable nor the firebase-tools cache provides the jar. */
 export function findJar(
   service: OfficialService,
   env: NodeJS.ProcessEnv,
@@ -53,7 +58,7 @@ export function findJar(
   return installed === undefined ? {} : { path: installed };
 }
 
-/** A jar is taken as it is; the launcher scripts stand beside their jar or in `bin` beside its `lib`. */
+/** Resolves a path to a jar or a launcher script. A script's jar is in the same folder or in `../lib`. */
 function jarOfNamed(path: string, name: RegExp): string | undefined {
   let file: string;
   try {
@@ -65,7 +70,10 @@ function jarOfNamed(path: string, name: RegExp): string | undefined {
   return newest(dirname(file), name) ?? newest(join(dirname(file), '..', 'lib'), name);
 }
 
-/** firebase-tools keeps the Firestore jar as it is and the Pub/Sub one in a folder for each version. */
+/**
+ * firebase-tools stores the Firestore jar directly in the cache folder, and the Pub/Sub jar in one subfolder per
+ * version.
+ */
 function inFirebaseCache(env: NodeJS.ProcessEnv, name: RegExp): string | undefined {
   const cache = env['FIREBASE_EMULATORS_PATH'] || join(homedir(), '.cache', 'firebase', 'emulators');
   const folders = entries(cache).filter((entry) => /^pubsub-emulator-[\d.]+$/.test(entry));
@@ -83,7 +91,7 @@ function matches(folder: string, name: RegExp): readonly string[] {
     .map((entry) => join(folder, entry));
 }
 
-/** By the version in the name, number by number. */
+/** Returns the path with the highest version in its file name, compared numerically. */
 function latest(paths: readonly string[]): string | undefined {
   return [...paths]
     .sort((one, other) => basename(one).localeCompare(basename(other), 'en', { numeric: true }))

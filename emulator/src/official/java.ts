@@ -8,10 +8,10 @@ import { join } from 'node:path';
 
 export type Java = Readonly<{ command: string; version: number }>;
 
-/** What both jars were compiled for at most (Firestore 1.19.9: class files of version 55, which is Java 11). */
+/** The oldest Java that runs both jars. Firestore 1.19.9 has version 55 class files, which need Java 11. */
 const LEAST_VERSION = 11;
 
-/** The one-line reason, where there is no java that would do. */
+/** Returns a one-line error message if no suitable Java is found. */
 export function findJava(env: NodeJS.ProcessEnv): Java | string {
   const home = env['JAVA_HOME'];
   const own = home === undefined || home === '' ? undefined : join(home, 'bin', executable('java'));
@@ -28,7 +28,7 @@ export function findJava(env: NodeJS.ProcessEnv): Java | string {
       ? `Java is not on the PATH. Install Java ${LEAST_VERSION} or later.`
       : `${command} cannot be run: ${error.message}`;
   }
-  // "17.0.15", and "1.8.0_402" up to Java 8.
+  // The version looks like "17.0.15", or like "1.8.0_402" up to Java 8.
   const version = Number(/ version "(?:1\.)?(\d+)/.exec(stderr)?.[1]);
   if (Number.isNaN(version)) return `${command} -version did not print a version: ${firstLine(stderr)}`;
   if (version < LEAST_VERSION) {
@@ -37,7 +37,7 @@ export function findJava(env: NodeJS.ProcessEnv): Java | string {
   return { command, version };
 }
 
-/** A command's file name: Windows wants the ending. */
+/** Returns a command's file name, which needs the .exe extension on Windows. */
 function executable(name: string): string {
   return process.platform === 'win32' ? `${name}.exe` : name;
 }

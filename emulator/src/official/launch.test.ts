@@ -6,7 +6,7 @@ import { turnsDuring } from '../spent.ts';
 import { launch, type LaunchOptions, PortInUseError } from './launch.ts';
 import { LISTENS, standIn, untilGone } from './testing.ts';
 
-/** What it rejects with; its process is gone by then. */
+/** Returns the error that `launch` rejects with. The child process has exited by then. */
 async function failure(options: LaunchOptions): Promise<Error> {
   let error: unknown;
   const turns = await turnsDuring(async () => {
@@ -17,12 +17,12 @@ async function failure(options: LaunchOptions): Promise<Error> {
   });
   assert.ok(error instanceof Error);
   assert.ok(!error.message.includes('\n'), 'one line');
-  // Much less than the three minutes after which it would stop waiting anyway; the process that it starts may be slow.
+  // The bound is far below the three-minute startup timeout, but allows for a slow child process.
   assert.ok(turns < 60_000, `${turns} turns`);
   return error;
 }
 
-test('is ready when it has said so and a call is answered, and close() leaves nothing', async () => {
+test('launch resolves once the emulator is ready, and close() leaves no process or open port', async () => {
   const port = await freePort();
   const { pid = 0, guardPid = 0, close } = await launch(standIn(port, LISTENS));
   await Promise.all([close(), close()]);
@@ -30,7 +30,7 @@ test('is ready when it has said so and a call is answered, and close() leaves no
   await close();
 });
 
-test('reads a ready line that comes in pieces, after more output than a pipe holds', async () => {
+test('launch detects a ready line that is split across writes, after more output than a pipe holds', async () => {
   const port = await freePort();
   const program = `
     for (let line = 0; line < 50_000; line++) console.error('a line of log output, and another one');
@@ -40,7 +40,7 @@ test('reads a ready line that comes in pieces, after more output than a pipe hol
   await close();
 });
 
-test('does not take the answer of another process for its own', async () => {
+test("launch fails if another process is listening on the emulator's port", async () => {
   const other = createServer();
   const port = await freePort();
   await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve));
@@ -61,27 +61,27 @@ test('does not take the answer of another process for its own', async () => {
   }
 });
 
-test('says the last lines of one that ends early', async () => {
+test('the launch error includes the last output lines of an emulator that exits early', async () => {
   const error = await failure(
     standIn(await freePort(), `console.error('no main\\nmanifest'); process.exit(1);`),
   );
   assert.equal(error.message, 'the stand-in exited before it was ready (exit code 1): no main | manifest');
 });
 
-test('says that a jar needs a newer Java', async () => {
+test('launch reports that a jar needs a newer Java', async () => {
   const program = `console.error('java.lang.UnsupportedClassVersionError: compiled by a more recent version');`;
   const error = await failure(standIn(await freePort(), program));
   assert.match(error.message, /^the stand-in needs a newer Java: .*UnsupportedClassVersionError/);
 });
 
-test('rejects when no server answers although the emulator said that it listens', async () => {
+test('launch times out if the emulator logs its ready line but never responds', async () => {
   const options = standIn(await freePort(), LISTENS);
   let over = (): void => undefined;
   const error = await failure({
     ...options,
     answers: () => Promise.resolve(false),
     limitMs: 600,
-    // The time is over once it has said so: how long its start takes depends on what else the machine does.
+    // Trigger the timeout on the ready line, because the startup time depends on the machine's load.
     log: () => over(),
     timer(_milliseconds, reached) {
       over = reached;
@@ -91,20 +91,20 @@ test('rejects when no server answers although the emulator said that it listens'
   assert.match(error.message, /^the stand-in was not ready within 0.6 s: listening on/);
 });
 
-test('says when it ends between its ready line and the first answer', async () => {
+test('launch fails if the emulator exits between its ready line and its first response', async () => {
   const options = standIn(await freePort(), `${LISTENS} setTimeout(() => process.exit(3), 200);`);
   const error = await failure({ ...options, answers: () => Promise.resolve(false) });
   assert.match(error.message, /^the stand-in exited before it was ready \(exit code 3\): listening on/);
 });
 
-test('says that the command is not there', async () => {
+test('the launch error names a command that does not exist', async () => {
   for (const kernel of [true, false]) {
     const error = await failure({ ...standIn(await freePort(), ''), command: '/nowhere/java', kernel });
     assert.match(error.message, /\/nowhere\/java/);
   }
 });
 
-test('ends one that does not heed SIGTERM', async () => {
+test('close() kills an emulator that ignores SIGTERM', async () => {
   const port = await freePort();
   const { pid = 0, close } = await launch(
     standIn(port, `process.on('SIGTERM', () => undefined); ${LISTENS}`),
@@ -113,7 +113,7 @@ test('ends one that does not heed SIGTERM', async () => {
   await untilGone([pid], [port]);
 });
 
-test('logs that it ended by itself', async () => {
+test("an emulator's unexpected exit is logged", async () => {
   const port = await freePort();
   const logged = Promise.withResolvers<string>();
   const log = (line: string): void => {

@@ -14,28 +14,28 @@ export type LaunchOptions = Readonly<{
   command: string;
   args: readonly string[];
   port: number;
-  /** The line with which it says that it listens. */
+  /** Matches the log line that the emulator prints when it is listening. */
   readyLine: RegExp;
-  /** Whether a call over its port is answered. */
+  /** Checks whether the emulator responds to a call on its port. */
   answers: () => Promise<boolean>;
   log: (line: string) => void;
-  /** Real time, until ready. */
+  /** The startup timeout, in real time. */
   limitMs?: number;
-  /** Calls `over` once when the limit is reached; what it answers cancels that. Default: by Node's timers. */
+  /** Schedules `over` for the timeout and returns a function that cancels it. Default: `setTimeout`. */
   timer?: (milliseconds: number, over: () => void) => () => void;
-  /** Whether Linux itself ends it with this process; default: where Linux can. */
+  /** Whether the Linux kernel kills the emulator when this process exits. Default: true if supported. */
   kernel?: boolean;
 }>;
 
 export type Launched = Readonly<{
   pid: number | undefined;
-  /** Of the process that ends it when this one is gone; none on Windows. */
+  /** The PID of the guard, which kills the emulator when this process exits. Undefined on Windows. */
   guardPid: number | undefined;
-  /** SIGTERM, and SIGKILL after three seconds. Resolves when it is gone. May be called again. */
+  /** Sends SIGTERM, then SIGKILL after three seconds. Resolves when the process has exited. Safe to call again. */
   close(): Promise<void>;
 }>;
 
-/** Another process has the port. */
+/** Another process is using the port. */
 export class PortInUseError extends Error {
   override readonly name = 'PortInUseError';
   readonly code = 'EADDRINUSE';
@@ -45,7 +45,7 @@ export class PortInUseError extends Error {
   }
 }
 
-/** Ten times what a cold start took on a slow two-core machine under load, rounded up. */
+/** Ten times the cold start time on a slow, loaded two-core machine, rounded up. */
 const LIMIT_MS = 180_000;
 const GRACE_MS = 3_000;
 const POLL_MS = 10;
@@ -53,14 +53,14 @@ const KEPT_LINES = 20;
 const IN_USE = /BindException|Address already in use/;
 const TOO_NEW = /UnsupportedClassVersionError/;
 
-/** Rejects with PortInUseError, or with an error of one line that ends with the last lines it wrote. */
+/** Rejects with PortInUseError, or with a one-line error that ends with the emulator's last output lines. */
 export async function launch(options: LaunchOptions): Promise<Launched> {
   const { title, command, args, port, readyLine, answers, log } = options;
   const { limitMs = LIMIT_MS, timer = nodeTimer } = options;
   const { child, guard } = spawnTied(command, args, options.kernel);
   const said = Promise.withResolvers<void>();
   const failure = Promise.withResolvers<never>();
-  // The caller that awaits it gets the error; later no code awaits it.
+  // Prevents an unhandled rejection after startup, when nothing awaits this promise.
   failure.promise.catch(() => undefined);
   let lines: readonly string[] = [];
   let state: 'starting' | 'running' | 'ended' = 'starting';
@@ -83,7 +83,7 @@ export async function launch(options: LaunchOptions): Promise<Launched> {
       failure.reject(new Error(`${title} cannot be started with ${command}: ${error.message}`));
       resolve();
     });
-    // Not `exit`: what it wrote last is read before `close`.
+    // Use `close` instead of `exit`, because `close` fires after the last output has been read.
     child.once('close', (code, signal) => {
       const how = signal ?? `exit code ${code}`;
       fail(`exited before it was ready (${how})`);

@@ -13,7 +13,7 @@ async function ask(url: string, init?: RequestInit): Promise<unknown> {
   return reply.json();
 }
 
-test("Google's emulators start side by side, answer, reset and end", {
+test("Google's emulators start together, serve requests, reset their data and shut down", {
   skip: !found.ok && found.missing,
 }, async () => {
   assert.ok(found.ok);
@@ -54,7 +54,7 @@ test("Google's emulators start side by side, answer, reset and end", {
   await untilGone(pids, [pubsub.port, firestore.port]);
 });
 
-test('what is missing is said in one line', async () => {
+test('startOfficialPubsub rejects with the message about the missing requirement', async () => {
   const nothing = { ok: false, missing: 'Java is not on the PATH. Install Java 11 or later.' } as const;
   await assert.rejects(startOfficialPubsub({ found: nothing }), { message: nothing.missing });
 });

@@ -9,11 +9,11 @@ import type { OfficialService } from './jars.ts';
 import { type Launched, launch, PortInUseError } from './launch.ts';
 
 export type OfficialOptions<S extends OfficialService> = Readonly<{
-  /** Default: a free one. */
+  /** Default: a free port. */
   port?: number;
-  /** Every line that the emulator writes; Firestore's writes a stack trace for each lock timeout. */
+  /** Receives every output line. The Firestore emulator prints a stack trace for each lock timeout. */
   log?: (line: string) => void;
-  /** What `findOfficial` found; default: it is called. */
+  /** The result of `findOfficial`. By default, `findOfficial` is called. */
   found?: FoundOfficial<S> | MissingOfficial;
 }>;
 
@@ -23,7 +23,7 @@ export type RunningOfficial = Readonly<{
   port: number;
   pid: number | undefined;
   guardPid: number | undefined;
-  /** Resolves when no process and no port of it is left. May be called again. */
+  /** Resolves when the emulator's processes have exited and its ports are free. Safe to call again. */
   close(): Promise<void>;
 }>;
 
@@ -31,15 +31,18 @@ export type OfficialPubsub = RunningOfficial & Readonly<{ reset(): Promise<void>
 
 export type OfficialFirestore = RunningOfficial &
   Readonly<{
-    /** Deletes every document of one database; it knows no way to delete those of all. */
+    /** Deletes every document of one database. The emulator cannot clear all databases at once. */
     reset(projectId: string, databaseId?: string): Promise<void>;
   }>;
 
 const FIRESTORE_MAIN = 'com.google.cloud.datastore.emulator.firestore.CloudFirestore';
-/** A port that was free may be taken before java has it; only for ports that we chose. */
+/**
+ * Another process can take a free port before Java binds it. Startup is retried only if the port was chosen
+ * automatically.
+ */
 const ATTEMPTS = 3;
 
-/** Rejects if a requirement is missing, the port is in use, or the emulator fails to start within 60 s. */
+/** Rejects if a requirement is missing, the port is in use, or the emulator is not ready within three minutes. */
 export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {}): Promise<OfficialPubsub> {
   const { java, jars } = present(options.found ?? findOfficial({ services: ['pubsub'] }));
   const running = await onPort(options.port, ([port = 0]) =>
@@ -65,7 +68,7 @@ export async function startOfficialFirestore(
     launch({
       title: "Google's Firestore emulator",
       command: java,
-      // Its messages are English in any case, and gcloud's jar names no main class.
+      // Force English messages, and name the main class because gcloud's jar does not declare one.
       args: [
         ...QUIET_JVM,
         '-Duser.language=en',
@@ -90,9 +93,12 @@ export async function startOfficialFirestore(
   };
 }
 
-/** Otherwise each JVM keeps a file in the temporary folder, and leaves it there when it is killed. */
+/** Without this flag, each JVM creates a temporary file that remains if the JVM is killed. */
 const QUIET_JVM = ['-XX:-UsePerfData'] as const;
-/** The transaction reads nothing, so it locks nothing; calls about what is not there fill its log with stack traces. */
+/**
+ * The database for the readiness probe. The probe begins an empty transaction, which locks nothing. Probing a missing
+ * resource would fill the log with stack traces.
+ */
 const DATABASE = 'projects/p/databases/(default)';
 const ignore = (): void => undefined;
 
@@ -117,7 +123,9 @@ async function onPort(
   }
 }
 
-/** Whether the server gives any status of its own to a request whose first field is a resource's name. */
+/**
+ * Checks whether the server responds, with any status of its own, to a request whose first field is a resource name.
+ */
 async function answers(port: number, path: string, resource: string): Promise<boolean> {
   const bytes = Buffer.from(resource);
   const probe = caller(port, {

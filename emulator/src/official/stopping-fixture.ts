@@ -1,6 +1,7 @@
 /**
- * A program that runs an emulator (`java`) or the stand-in for one, prints the processes and the port as JSON, and
- * ends by a signal, or at SIGUSR2 as its arguments say (`close`, `throw`). `guard-only`: without the kernel's help.
+ * Runs a real emulator (`java`) or a stand-in, and prints the PIDs and the port as JSON. It exits on a signal. On
+ * SIGUSR2 it closes the emulator (`close`) or throws (`throw`), depending on its first argument. `guard-only` disables
+ * the kernel's parent-death signal.
  */
 import { freePort } from '../free-ports.ts';
 import { onOrphaned } from '../stack/orphan.ts';
@@ -23,7 +24,7 @@ const stop = (): void => void running.close().then(() => process.exit(0));
 process.on('SIGINT', stop);
 process.on('SIGTERM', stop);
 onOrphaned(stop);
-// So that it stays although its emulator ends.
+// Keeps this process alive after its emulator exits.
 setInterval(() => undefined, 1_000);
 process.on('SIGUSR2', () => {
   if (how === 'close') stop();

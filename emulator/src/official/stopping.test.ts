@@ -28,7 +28,7 @@ async function start(t: TestContext, args: readonly string[], shell = false): Pr
   const child = spawn(file, rest, {
     stdio: ['ignore', 'pipe', 'ignore'],
     env: shell ? { ...env, npm_lifecycle_event: 'start' } : env,
-    // A process group of its own, as a shell gives to a command.
+    // Use a separate process group, as a shell does for a command.
     detached: true,
   });
   const [line] = (await once(createInterface({ input: child.stdout }), 'line')) as [string];
@@ -41,7 +41,7 @@ async function start(t: TestContext, args: readonly string[], shell = false): Pr
   return { child, ...started };
 }
 
-/** Each way to end, with what the kernel does for us on Linux and without. */
+/** The ways in which the parent can exit. Each is tested with and without Linux's parent-death signal. */
 const WAYS: readonly Readonly<{ title: string; how?: string; shell?: true; end(started: Started): void }>[] =
   [
     { title: 'close()', how: 'close', end: ({ self }) => process.kill(self, 'SIGUSR2') },
@@ -59,7 +59,7 @@ const WAYS: readonly Readonly<{ title: string; how?: string; shell?: true; end(s
   ];
 
 for (const ties of ['kernel', 'guard-only']) {
-  test(`no emulator is left behind (${ties})`, { concurrency: 3 }, async (t) => {
+  test(`the emulator exits when its parent process exits (${ties})`, { concurrency: 3 }, async (t) => {
     const each = WAYS.map(({ title, how = 'wait', shell, end }) =>
       t.test(`after ${title}`, async (t) => {
         const started = await start(t, [how, 'stand-in', ties], shell);
@@ -70,7 +70,7 @@ for (const ties of ['kernel', 'guard-only']) {
     await Promise.all(each);
   });
 
-  test(`an emulator ends with its guard (${ties})`, async (t) => {
+  test(`the emulator exits when its guard process is killed (${ties})`, async (t) => {
     const started = await start(t, ['wait', 'stand-in', ties]);
     process.kill(started.guardPid, 'SIGKILL');
     await untilGone([started.pid, started.guardPid], [started.port]);
@@ -80,7 +80,7 @@ for (const ties of ['kernel', 'guard-only']) {
   });
 }
 
-test('no emulator is left behind when its owner and its guard are killed in the same moment', {
+test('the emulator exits if its parent is killed while its guard cannot run', {
   skip: !kernelEnds() && 'needs Linux and a setpriv with --pdeathsig',
 }, async (t) => {
   const started = await start(t, ['wait', 'stand-in', 'kernel']);
@@ -93,7 +93,9 @@ test('no emulator is left behind when its owner and its guard are killed in the 
 
 const found = findOfficial({ services: ['pubsub'] });
 
-test('no JVM is left behind after SIGKILL', { skip: !found.ok && found.missing }, async (t) => {
+test('the JVM exits when its parent process gets SIGKILL', {
+  skip: !found.ok && found.missing,
+}, async (t) => {
   const started = await start(t, ['wait', 'java']);
   process.kill(started.self, 'SIGKILL');
   await untilGone([started.self, started.pid, started.guardPid], [started.port]);

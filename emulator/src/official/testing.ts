@@ -1,10 +1,13 @@
-/** For the tests: a stand-in for an emulator, and whether processes and ports are gone. */
+/** Test helpers: a stand-in for an emulator, and checks that processes have exited and ports are closed. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { listens } from '../stack/child.ts';
 import type { LaunchOptions } from './launch.ts';
 
-/** Options that start a program of Node as if it were an emulator: `port` is the name of its port in the program. */
+/**
+ * Returns options that launch a Node script as if it were an emulator. The script can read its port from the `port`
+ * variable.
+ */
 export function standIn(port: number, program: string): LaunchOptions {
   return {
     title: 'the stand-in',
@@ -17,11 +20,11 @@ export function standIn(port: number, program: string): LaunchOptions {
   };
 }
 
-/** The program of one that behaves. */
+/** A stand-in script that listens and logs the ready line. */
 export const LISTENS = `
   require('node:net').createServer().listen(port, '127.0.0.1', () => console.log('listening on ' + port));`;
 
-/** Throws when one of the processes, or something on the port, is there after two minutes. */
+/** Waits until the processes have exited and the ports are closed. Throws after two minutes. */
 export async function untilGone(pids: readonly number[], ports: readonly number[]): Promise<void> {
   let left: readonly string[] = [];
   for (let look = 0; look < 6_000; look += 1, await wait(20)) {
@@ -42,7 +45,7 @@ export function isRunning(pid: number): boolean {
     return false;
   }
   try {
-    // Ended, and its new parent has not asked for its exit code: some containers have no process that does.
+    // Treat a zombie as exited, because some containers have no process that reaps orphans.
     return !/^\d+ \(.*\) Z/s.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   } catch {
     return process.platform !== 'linux';

@@ -13,10 +13,15 @@ export type Tied = Readonly<{
   guard: Guard | undefined;
 }>;
 
-/** The parent may have ended before this process asked the kernel for the signal: then the signal would never come. */
+/**
+ * Runs the command only if the parent is still alive. If the parent exited before the death signal was requested, the
+ * signal would never arrive.
+ */
 const STILL_OURS = `[ "$PPID" = "$0" ] && exec "$@"`;
 
-/** Its standard input is empty, and a Ctrl-C in the terminal does not reach it: the process that started it ends it. */
+/**
+ * Spawns the command with empty standard input. Ctrl-C in the terminal does not reach it, so the parent must stop it.
+ */
 export function spawnTied(command: string, args: readonly string[], kernel = kernelEnds()): Tied {
   const whole = [command, ...args];
   const [file = command, ...rest] = kernel
@@ -33,7 +38,7 @@ export function spawnTied(command: string, args: readonly string[], kernel = ker
   return { child, guard: guarded };
 }
 
-/** Whether `setpriv` is there, and new enough. */
+/** Whether `setpriv` is installed and supports `--pdeathsig`. */
 export function kernelEnds(): boolean {
   return (
     process.platform === 'linux' &&

@@ -16,7 +16,8 @@ const isThere = (): boolean => {
 };
 
 process.on('disconnect', () => {
-  // At once, without a last checkpoint: https://www.postgresql.org/docs/current/server-shutdown.html
+  // SIGQUIT shuts down immediately, without a final checkpoint:
+  // https://www.postgresql.org/docs/current/server-shutdown.html
   if (isThere()) process.kill(pid, 'SIGQUIT');
   const looking = setInterval(() => {
     if (isThere()) return;

@@ -1,4 +1,6 @@
-/** The Postgres of `npm start -- --jobs`: it has the tables of jobs, and it ends with the process that started it. */
+/**
+ * Tests the Postgres server of `npm start -- --jobs`. It has the job tables and exits with the process that started it.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +21,7 @@ const addressOf = (text: string) => {
 if (postgresBinaries().length === 0) {
   test('the Postgres of the local stack', { skip: 'no postgres on this machine' }, () => {});
 } else {
-  test('the tables of jobs are there, and nothing is left when it is closed', async () => {
+  test('startDatabase creates the job tables, and close() stops the server', async () => {
     const { url, close } = await startDatabase('--jobs', true);
     const address = addressOf(url);
     const out = await new Promise<string>((resolve) => {
@@ -34,7 +36,7 @@ if (postgresBinaries().length === 0) {
     assert.equal(await takesQueries(address), false);
   });
 
-  test('it ends when the process that started it is killed', async (t) => {
+  test('Postgres stops when the process that started it is killed', async (t) => {
     const program = `const { startDatabase } = await import(${JSON.stringify(MODULE)});
       console.log((await startDatabase('--jobs', true)).url);`;
     const child = spawn(process.execPath, ['--input-type=module', '-e', program], {

@@ -14,7 +14,10 @@ export type JobsDatabase = Readonly<{ url: string; version: string; close(): Pro
 const GUARD = fileURLToPath(new URL(`./guard${extname(fileURLToPath(import.meta.url))}`, import.meta.url));
 const MIGRATION_MS = 120_000;
 
-/** `option`: what needs it. `jobs`: with their tables. Rejects with an error of one line where there is no Postgres. */
+/**
+ * Starts Postgres and, if `jobs` is true, creates the job tables. If Postgres is not installed, rejects with a one-line
+ * error that names `option` as the option that needs it.
+ */
 export async function startDatabase(option: string, jobs: boolean): Promise<JobsDatabase> {
   const [binaries] = postgresBinaries();
   if (binaries === undefined) {
@@ -45,7 +48,9 @@ export async function startDatabase(option: string, jobs: boolean): Promise<Jobs
   return { url, version: binaries.name, close };
 }
 
-/** By the product's own command, as a user would. Rejects with an error of one line, without the URL. */
+/**
+ * Runs the library's `migrate` command, as a user would. Rejects with a one-line error that does not contain the URL.
+ */
 export function migrated(tables: 'jobs' | 'claims', url: string, schema: string = tables): Promise<void> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, DATABASE_URL: url };
