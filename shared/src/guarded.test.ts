@@ -32,7 +32,7 @@ const options = (
   publisher: memoryPublisher(),
 });
 
-test('a duplicate does not run, and a dead letter that is sent again does', async () => {
+test('guarded skips a duplicate, but runs a dead-lettered message again if it is resent', async () => {
   let runs = 0;
   const given = options({ once: once() });
   const handler = guarded(async ({ data }) => {
@@ -62,7 +62,7 @@ test('a duplicate does not run, and a dead letter that is sent again does', asyn
   );
 });
 
-test('what the handler returns is published before the claim is complete', async () => {
+test('guarded with dedup publishes the messages that the handler returns', async () => {
   const given = options({ once: once() });
   const outgoing = { topic: 'out', data: Buffer.from('y'), attributes: {} };
   const handler = guarded(async () => ack('handled', [outgoing]), given);
@@ -73,7 +73,7 @@ test('what the handler returns is published before the claim is complete', async
   );
 });
 
-test('the stages are in the one order in which they hold, however they are given', async () => {
+test('guarded applies middleware in a fixed order, regardless of the order of the options', async () => {
   const steps: string[] = [];
   const stage =
     (name: string): Middleware =>
@@ -99,14 +99,14 @@ test('the stages are in the one order in which they hold, however they are given
   assert.deepEqual(steps, ['once', 'handler'], 'a sweep of inOrder runs the stages inside it');
 });
 
-test('inside inOrder a dead letter is left to the policy for poison messages', async () => {
+test('with inOrder, the inner handler returns a dead letter without publishing it', async () => {
   const given = options({ once: once(), inOrder: (next) => next });
   const handler = guarded(async () => Promise.reject(new PermanentError('BAD', 'never')), given);
   assert.deepEqual((await handler.inner(message('x'), context)).kind, 'deadLetter');
   assert.equal(given.publisher.published.length, 0);
 });
 
-/** The same body as three libraries describe it. */
+/** The same body schema in three libraries. */
 const SCHEMAS: Readonly<Record<string, BodySchema<{ id: string; items: { cents: number }[] }>>> = {
   zod: z.object({ id: z.string(), items: z.array(z.object({ cents: z.number() })) }),
   valibot: v.object({ id: v.string(), items: v.array(v.object({ cents: v.number() })) }),
@@ -114,7 +114,7 @@ const SCHEMAS: Readonly<Record<string, BodySchema<{ id: string; items: { cents: 
 };
 
 for (const [library, schema] of Object.entries(SCHEMAS)) {
-  test(`a body that fits a schema of ${library} reaches the handler parsed, any other is a dead letter`, async () => {
+  test(`with a ${library} schema, guarded parses a valid body and dead-letters an invalid body`, async () => {
     const given = options();
     const bodies: unknown[] = [];
     const handle: TypedHandler<{ id: string }> = async ({ body, data }) => {
@@ -146,7 +146,7 @@ for (const [library, schema] of Object.entries(SCHEMAS)) {
   });
 }
 
-test('a schema may transform, and the handler is typed by what it gives', async () => {
+test('the handler receives the transformed output of its schema, with the output type', async () => {
   const amount = z.object({ amount: z.string().transform(Number) });
   let total = 0;
   const handler = guarded(
@@ -166,7 +166,7 @@ test('a schema may transform, and the handler is typed by what it gives', async 
   assert.equal(total, 7);
 });
 
-test('what can never work is refused when the handler is made', () => {
+test('guarded throws ConfigError for an invalid handler or option', () => {
   const refusals: readonly [string, unknown, unknown][] = [
     ['handler is undefined', undefined, options()],
     ['handler.schema is "zod"', { schema: 'zod', handle: async () => ack() }, options()],
@@ -187,7 +187,7 @@ test('what can never work is refused when the handler is made', () => {
   }
 });
 
-test('a misspelt attribute gets a warning, and one that asks for a stage elsewhere does not', async () => {
+test('guarded warns about a misspelled attribute, but not about a valid one such as delay', async () => {
   const warnings: string[] = [];
   const log = { info() {}, warn: (text: string) => void warnings.push(text), error() {} };
   const handler = guarded(async () => ack(), options());

@@ -24,7 +24,7 @@ const HASH = identifierHash(SECRET);
 
 type Line = Readonly<{ severity: string; text: string }>;
 
-/** A log of an application's own, which writes what it gets. */
+/** Simulates an application's custom log, which records its input unchanged. */
 function ownLog(lines: Line[]): Log {
   const at =
     (severity: string) =>
@@ -104,7 +104,7 @@ const CASES: Readonly<Record<string, () => Promise<readonly Line[]>>> = {
 };
 
 for (const [name, play] of Object.entries(CASES)) {
-  test(`no line above DEBUG has an identifier of the publisher, but its short hash: ${name}`, async () => {
+  test(`log lines above DEBUG contain a publisher's identifier only as a short hash: ${name}`, async () => {
     const lines = await play();
     const above = lines.filter(({ severity }) => severity !== 'DEBUG');
     assert.ok(above.length > 0 || name.includes('dead-lettered'), 'no line was written');
@@ -117,12 +117,12 @@ for (const [name, play] of Object.entries(CASES)) {
   });
 }
 
-test('a DEBUG line has it whole', async () => {
+test('a DEBUG log line contains the full dedupId', async () => {
   const lines = await delivered(failing, [messageOf('1', { dedupId: SECRET })]);
   assert.ok(lines.some(({ severity, text }) => severity === 'DEBUG' && text.includes(SECRET)));
 });
 
-test('the hash is what a shell prints for the key, and is not hashed again', () => {
+test('identifierHash is a SHA-256 prefix, and jsonLog does not hash a hash again', () => {
   const shell = createHash('sha256').update(SECRET, 'utf8').digest('hex').slice(0, 12);
   assert.equal(HASH, `#${shell}`);
   const written: string[] = [];

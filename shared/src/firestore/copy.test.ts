@@ -13,7 +13,7 @@ import { sdkOf } from './copy.ts';
 
 const PACKAGE = '@google-cloud/firestore';
 
-/** The class as another installation of the same version has it. */
+/** Loads a second copy of the Firestore class, as a separate installation of the same version would. */
 function otherCopy(): typeof Firestore {
   const require = createRequire(import.meta.url);
   const kept = { ...require.cache };
@@ -42,7 +42,7 @@ const stores = {
 };
 
 for (const [name, store] of Object.entries(stores)) {
-  test(`${name} accepts a client of another copy of the package, and rejects any other object`, () => {
+  test(`${name} accepts a client from another copy of the Firestore package but rejects a plain object`, () => {
     store(new OtherFirestore({ projectId: 'demo-project' }));
     assert.throws(
       () => store({ type: 'firestore' } as never),
@@ -52,7 +52,7 @@ for (const [name, store] of Object.entries(stores)) {
 }
 
 // `npm run test:oldest -- two-copies` runs the stores' contract suites with a client of another major version.
-test('values for a client come from its own copy of the package', () => {
+test("sdkOf returns the value classes of the client's own copy of the package", () => {
   const other = new OtherFirestore({ projectId: 'demo-project' });
   const write = (client: Firestore): unknown =>
     other.batch().set(other.doc('a/b'), { at: sdkOf(client).FieldValue.serverTimestamp() });

@@ -8,7 +8,7 @@ const HEADERS = {
   'Content-Type': 'application/protobuf',
 } as const;
 
-/** A field with bytes, as protobuf writes it. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, content: Uint8Array | string): Buffer {
   const bytes = Buffer.from(content);
   return Buffer.concat([varint(number * 8 + 2), varint(bytes.length), bytes]);
@@ -22,7 +22,7 @@ function varint(value: number): Buffer {
 }
 
 const documentOf = (name: string): Buffer =>
-  // With what stands around the name: a map of fields, and times.
+  // Surround the name with a field map and a timestamp, as in a real document.
   Buffer.concat([field(2, field(1, 'state')), field(1, name), field(3, Buffer.from([8, 200, 1]))]);
 const bodyOf = (name: string): Buffer => Buffer.concat([field(1, documentOf(name)), field(3, '')]);
 const eventOf = (rawBody: Uint8Array, headers: DocumentEvent['headers'] = HEADERS): DocumentEvent => ({
@@ -30,12 +30,12 @@ const eventOf = (rawBody: Uint8Array, headers: DocumentEvent['headers'] = HEADER
   rawBody,
 });
 
-test('the document of an event is found by the body, whatever else the body has', () => {
+test('readCreatedDocument reads the document name from the body and skips unknown fields', () => {
   const expected = { project: 'shop', database: '(default)', collection: 'rows', id: 'r1' };
   assert.deepEqual(readCreatedDocument(eventOf(bodyOf(NAME))), expected);
   const long = Buffer.concat([field(99, Buffer.alloc(70_000, 1)), bodyOf(NAME)]);
   assert.deepEqual(readCreatedDocument(eventOf(long)), expected);
-  // A number, and both lengths that are fixed: fields that a later version may have.
+  // A varint, a 64-bit field and a 32-bit field, which a later version of the event may add.
   const others = Buffer.concat([
     Buffer.from([4 * 8 + 0, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1]),
     Buffer.from([5 * 8 + 1, 1, 2, 3, 4, 5, 6, 7, 8]),
@@ -47,7 +47,7 @@ test('the document of an event is found by the body, whatever else the body has'
   assert.deepEqual(readCreatedDocument(eventOf(bodyOf(NAME), withAuth)), expected);
 });
 
-test('names of documents below documents, in other databases and in any script, are read as they are', () => {
+test('readCreatedDocument supports subcollections, named databases and non-ASCII names', () => {
   const name = 'projects/p/databases/second/documents/shops/Łódź/rows/a b';
   assert.deepEqual(readCreatedDocument(eventOf(bodyOf(name))), {
     project: 'p',
@@ -57,7 +57,7 @@ test('names of documents below documents, in other databases and in any script, 
   });
 });
 
-test('what is no event of a created document is refused with what is accepted', () => {
+test('readCreatedDocument rejects any other event and states the expected value', () => {
   const wrong: readonly (readonly [DocumentEvent, RegExp])[] = [
     [eventOf(bodyOf(NAME), {}), /^Header ce-type is missing\. Expected: google\.cloud\.firestore/],
     [
@@ -85,9 +85,9 @@ test('what is no event of a created document is refused with what is accepted', 
   }
 });
 
-test('a body that is cut off, or is no protobuf, is refused at whatever byte it ends', () => {
+test('readCreatedDocument rejects a body that is truncated at any byte or is not protobuf', () => {
   const whole = bodyOf(NAME);
-  // Up to the end of field 1: behind it stands a field that nothing needs.
+  // Truncate only within field 1, because the field after it is not required.
   const needed = field(1, documentOf(NAME)).length;
   for (let length = 1; length < needed; length += 1) {
     assert.throws(() => readCreatedDocument(eventOf(whole.subarray(0, length))), { code: 'EVENT_REFUSED' });
@@ -102,8 +102,8 @@ test('a body that is cut off, or is no protobuf, is refused at whatever byte it 
   }
 });
 
-test('any bytes are read or refused, and nothing else', () => {
-  // Each body once, from a generator of its own: the same in each run.
+test('readCreatedDocument either parses random bytes or throws EVENT_REFUSED', () => {
+  // A seeded generator produces the same bodies in every run.
   let seed = 7;
   const next = (): number => (seed = (seed * 1_103_515_245 + 12_345) % 2_147_483_648) % 256;
   for (let round = 0; round < 2_000; round += 1) {

@@ -10,7 +10,7 @@ const read = (content: string | Buffer, name = 'f'): unknown =>
   parseYamlOrJson(decodeText(Buffer.from(content), name), name).value;
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
-test('reads UTF-8 and UTF-16, with or without a byte order mark, with any line endings', () => {
+test('decodeText reads UTF-8 and UTF-16, with or without a byte order mark, with any line endings', () => {
   for (const lines of [
     ['city: Zürich 🙂', 'n: 1'],
     ['{ // Swiss', '"city": "Zürich 🙂", /* one */ "n": 1,', '}'],
@@ -25,7 +25,7 @@ test('reads UTF-8 and UTF-16, with or without a byte order mark, with any line e
   }
 });
 
-test('reads plain JSON as JSON.parse does', () => {
+test('parseJsonDocument returns the same value as JSON.parse for plain JSON', () => {
   fc.assert(
     fc.property(fc.json({ stringUnit: 'binary' }), (text) => {
       assert.deepEqual(parseJsonDocument(text, 'f').value, JSON.parse(text));
@@ -34,7 +34,7 @@ test('reads plain JSON as JSON.parse does', () => {
   assert.deepEqual(Object.keys(read('{"__proto__": {}}') as object), ['__proto__']);
 });
 
-test('reads YAML keys as they are written, merge keys, and flow style', () => {
+test('parseYamlOrJson keeps YAML keys as written, and supports merge keys and flow style', () => {
   assert.deepEqual(read('007: &a { x: 1 }\n1.10: { <<: *a, y: 2 }\n---\n'), {
     '007': { x: 1 },
     '1.10': { x: 1, y: 2 },
@@ -42,7 +42,7 @@ test('reads YAML keys as they are written, merge keys, and flow style', () => {
   assert.deepEqual(read('{ url: http://127.0.0.1/ }'), { url: 'http://127.0.0.1/' });
 });
 
-test('reads any number of aliases whose expansion is within the limits', () => {
+test('parseYamlOrJson accepts any number of aliases whose expansion is within the limits', () => {
   const entries = Array.from({ length: 300 }, (_, n) => `s${n}: { <<: *b, n: ${n} }`);
   const value = read(['a: &a { x: 1 }', 'b: &b { <<: *a, y: 2 }', ...entries].join('\n'));
   assert.deepEqual(Reflect.get(value as object, 's299'), { x: 1, y: 2, n: 299 });
@@ -96,19 +96,19 @@ const REJECTED: readonly (readonly [
 ];
 
 for (const [cause, content, message, name] of REJECTED) {
-  test(`rejects ${cause} with the line and the cause`, () => {
+  test(`reading a file rejects ${cause} and reports the line and the cause`, () => {
     assert.throws(() => read(content, name), { name: 'InputError', message });
   });
 }
 
-test('finds the line of a path, or of its nearest ancestor', () => {
+test('lineOf returns the line of a path, or of its nearest ancestor', () => {
   for (const text of ['# c\na:\n  - 1\n  - b: 2', '{\n"a": [\n1,\n{"b": 2}]}']) {
     const { lineOf } = parseYamlOrJson(text, 'f');
     assert.deepEqual([['a'], ['a', 0], ['a', 1, 'b'], ['a', 7]].map(lineOf), [2, 3, 4, 2]);
   }
 });
 
-test('JSON lines skip comments and blank lines, and keep their line numbers', () => {
+test('jsonLines skips comments and blank lines, and keeps the original line numbers', () => {
   assert.deepEqual(
     [...jsonLines('# one\r\n1\r\n\r\n// two\r\n\uFEFF[2,]', 'f')],
     [
@@ -120,7 +120,7 @@ test('JSON lines skip comments and blank lines, and keep their line numbers', ()
   assert.throws(() => [...jsonLines('[\n1\n]', 'f')], { message: /^f:1: .*each object on one line/ });
 });
 
-test('reads a file up to its size limit', (t) => {
+test('readText accepts a file of maxBytes and rejects a larger file', (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'input-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'f');

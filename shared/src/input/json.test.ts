@@ -33,7 +33,7 @@ test('encodeJson rejects a value that JSON would change, and gives its path', ()
   assert.throws(() => encodeJson(undefined, 'payload'), /payload is undefined/);
 });
 
-test('encodeJson writes everything else as JSON.stringify does', () => {
+test('encodeJson matches JSON.stringify for every value that it accepts', () => {
   const shared = { a: 1 };
   const instance = new (class {
     id = 1;
@@ -55,7 +55,7 @@ test('encodeJson writes everything else as JSON.stringify does', () => {
   );
 });
 
-test('nesting is accepted up to the limit and rejected beyond it', () => {
+test('encodeJson and decodeJson accept nesting up to the depth limit and reject deeper nesting', () => {
   assert.equal(encodeJson(decodeJson(nested(MAX_JSON_DEPTH), 'x'), 'x'), nested(MAX_JSON_DEPTH));
   for (const text of [nested(MAX_JSON_DEPTH + 1), nested(100_000)]) {
     const message = 'x is nested more than 1000 levels deep';

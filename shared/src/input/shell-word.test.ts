@@ -7,19 +7,19 @@ import { escapeControls } from '../core/shown-value.ts';
 import { fitsShellWord, shellWord } from './shell-word.ts';
 
 const skip = spawnSync('bash', ['-c', 'true']).status !== 0 && 'bash is not installed';
-/** The arguments that bash passes after the words went through a terminal. */
+/** Returns the arguments that bash parses from `words` after terminal escaping. */
 const pasted = (words: string): readonly string[] =>
   spawnSync('bash', ['-c', `printf '%s\\0' ${escapeControls(words)}`], { encoding: 'utf8', timeout: 60_000 })
     .stdout.split('\0')
     .slice(0, -1);
 
-test('bash reads each printed word as the original value', { skip }, () => {
+test('bash parses each shellWord result back to the original value', { skip }, () => {
   const unit = fc.constantFrom(...'\n\r\t\u001b\u0085\u2028\u202e\'"\\$`!*~= 7né'.split(''), '🙂');
   const values = fc.sample(fc.string({ unit }), 300);
   assert.deepEqual(pasted(values.map(shellWord).join(' ')), values);
 });
 
-test('a Desk command names the same key, or says that no shell can', { skip }, () => {
+test('a printed Desk command preserves its key, or explains that no shell can pass the key', { skip }, () => {
   const command = (key: string): string => commandOf({ action: 'streams skip', input: { keys: key } });
   assert.deepEqual(pasted(command('-order-7\n')).slice(-2), ['--', '-order-7\n']);
   assert.equal(fitsShellWord('a\0b'), false);

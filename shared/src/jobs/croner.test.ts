@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cronTimes } from './croner.ts';
 
-/** Due times of an expression from a moment on, and the same ones read backwards. */
+/** Returns the first `count` due times after `from`, and asserts that iterating backward gives the same times. */
 function timesOf(cron: string, timeZone: string, from: string, count: number): readonly string[] {
   const { after, before } = cronTimes('r', cron, timeZone);
   const found: number[] = [];
@@ -18,7 +18,7 @@ function timesOf(cron: string, timeZone: string, from: string, count: number): r
 /** Warsaw: 2:00 becomes 3:00 on 31 March 2030, and 3:00 becomes 2:00 on 27 October 2030, both at 1:00 UTC. */
 const warsaw = (cron: string, from: string, count: number) => timesOf(cron, 'Europe/Warsaw', from, count);
 
-test('a time of day that is skipped is the first moment after the gap', () => {
+test('a cron time that daylight saving skips fires at the end of the skipped hour', () => {
   assert.deepEqual(warsaw('30 2 * * *', '2030-03-30T00:00Z', 3), [
     '2030-03-30T01:30',
     '2030-03-31T01:00',
@@ -26,18 +26,18 @@ test('a time of day that is skipped is the first moment after the gap', () => {
   ]);
 });
 
-test('two times of day that meet after the gap are one due time', () => {
+test('two cron times that coincide after a skipped hour fire only once', () => {
   const both = ['2030-03-31T01:00', '2030-04-01T00:00', '2030-04-01T01:00'];
   assert.deepEqual(warsaw('0 2,3 * * *', '2030-03-30T12:00Z', 3), both);
 });
 
-test('a time of day that is repeated is the first one', () => {
+test('a cron time that daylight saving repeats fires only at its first occurrence', () => {
   assert.deepEqual(warsaw('30 2 * * *', '2030-10-26T12:00Z', 2), ['2030-10-27T00:30', '2030-10-28T01:30']);
   const listed = ['2030-10-26T23:30', '2030-10-27T00:30', '2030-10-27T02:30', '2030-10-27T03:30'];
   assert.deepEqual(warsaw('30 1-4 * * *', '2030-10-26T12:00Z', 4), listed);
 });
 
-test('an interval goes on by elapsed time through the gap and through the repeated hour', () => {
+test('a cron interval follows elapsed time through skipped and repeated hours', () => {
   const gap = ['2030-03-31T00:30', '2030-03-31T01:00', '2030-03-31T01:30', '2030-03-31T02:00'];
   assert.deepEqual(warsaw('*/30 * * * *', '2030-03-31T00:20Z', 4), gap);
   const repeated = ['2030-10-27T00:00', '2030-10-27T00:30', '2030-10-27T01:00', '2030-10-27T01:30'];
@@ -46,19 +46,19 @@ test('an interval goes on by elapsed time through the gap and through the repeat
   assert.deepEqual(warsaw('*/30 2 * * *', '2030-03-30T12:00Z', 1), ['2030-04-01T00:00'], 'none in the gap');
 });
 
-test('a gap of half an hour, and one at midnight', () => {
+test('cronTimes handles a daylight saving shift of half an hour and a shift at midnight', () => {
   const half = ['2030-10-04T15:45', '2030-10-05T15:30', '2030-10-06T15:15'];
   assert.deepEqual(timesOf('15 2 * * *', 'Australia/Lord_Howe', '2030-10-04T00:00Z', 3), half);
   const midnight = ['2018-11-03T03:00', '2018-11-04T03:00', '2018-11-05T02:00'];
   assert.deepEqual(timesOf('0 0 * * *', 'America/Sao_Paulo', '2018-11-03T00:00Z', 3), midnight);
 });
 
-test('six fields begin with seconds', () => {
+test('the first field of a six-field cron expression is seconds', () => {
   const { after } = cronTimes('r', '*/20 * * * * *', 'UTC');
   assert.deepEqual([after(0), after(20_000), after(20_001)], [20_000, 40_000, 40_000]);
 });
 
-test('what is no expression, never fires or has no time zone is refused with its path', () => {
+test('cronTimes rejects an invalid expression, one that never fires, and an unknown time zone', () => {
   const cases = [
     ['nonsense', 'UTC', /^recurring\.x\.cron is "nonsense"\. Expected: a cron expression/],
     ['60 * * * *', 'UTC', /^recurring\.x\.cron/],
@@ -80,7 +80,7 @@ test('what is no expression, never fires or has no time zone is refused with its
   cronTimes('r', '@daily', 'Europe/Warsaw');
 });
 
-test('steps from a start, ranges that wrap around and full names are accepted', () => {
+test('cronTimes accepts steps with a start value, wrapping ranges and full names', () => {
   for (const [spelling, plain] of [
     ['0/15 * * * *', '*/15 * * * *'],
     ['5/20 3 * * *', '5,25,45 3 * * *'],
@@ -96,7 +96,7 @@ test('steps from a start, ranges that wrap around and full names are accepted', 
   }
 });
 
-test('an invalid expression is rejected with its field and the cause', () => {
+test('the error for an invalid cron expression names the field and the cause', () => {
   for (const [cron, message] of [
     ['0 9 *', /it has 3 fields\.$/],
     ['0 24 * * *', /hour field, "24" is not a value or range from 0 to 23\.$/],

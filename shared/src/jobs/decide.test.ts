@@ -30,7 +30,7 @@ const record = (change: Partial<JobRecord>): JobRecord => ({
 });
 const QUERY = { roles: [{ role: 'r', leaseMs: 1 }], limit: 3, suspect: true, ageingMs: 60_000 };
 
-test('T11: a token is above each one that was given, also after the last claims were lost', () => {
+test('T11: a fencing token exceeds all earlier tokens, even if the latest claim was lost', () => {
   const claimed = claim(record({}), { owner: 'a', call: 1, leaseMs: 1 }, 1_893_456_000_000);
   const again = claim(record({}), { owner: 'b', call: 1, leaseMs: 1 }, 1_893_456_000_001);
   assert.ok(again.token > claimed.token, 'the record is as it was before the claim that is lost');
@@ -38,7 +38,7 @@ test('T11: a token is above each one that was given, also after the last claims 
   assert.ok(Number.isSafeInteger(tokenAfter(0, Date.UTC(2250, 0, 1))));
 });
 
-test('T27: the head of a level passes each job above it that became ready its ageing later', () => {
+test('T27: a job overtakes a higher-priority job after waiting ageingMs longer per priority level', () => {
   const arbitrary = fc.record({
     low: fc.integer({ min: 0, max: 8 }),
     above: fc.integer({ min: 1, max: 9 }),
@@ -58,7 +58,7 @@ test('T27: the head of a level passes each job above it that became ready its ag
   );
 });
 
-test('T10: one suspect at most, in its turn or where there is room', () => {
+test('T10: a claim takes at most one suspect, and only if it ranks first or a slot is free', () => {
   const ready = [1, 2, 3, 4].map((id) => record({ id, runAtMs: 100 }));
   const suspects = [5, 6].map((id) => record({ id, crashes: 1, runAtMs: 200 }));
   const ids = (records: readonly JobRecord[], change = {}): number[] =>
@@ -71,7 +71,7 @@ test('T10: one suspect at most, in its turn or where there is room', () => {
   assert.deepEqual(ids(suspects, { limit: 1 }), [5]);
 });
 
-test('a backoff doubles up to its most, and differs by chance by up to half', () => {
+test('backoffMs doubles up to its maximum, and jitter reduces it by up to half', () => {
   const backoff = { minMs: 1_000, maxMs: 60_000 };
   assert.deepEqual(
     [1, 2, 3, 7, 500].map((attempt) => backoffMs(attempt, backoff, 0)),
@@ -80,7 +80,7 @@ test('a backoff doubles up to its most, and differs by chance by up to half', ()
   assert.equal(backoffMs(1, backoff, 1), 500);
 });
 
-test('a run that failed after its cancellation was asked for is cancelled, whatever its attempts', () => {
+test('a failed or released run ends its job if cancellation was requested', () => {
   const running = record({ state: 'running', attempts: 3, token: 7, cancelAsked: true });
   const held = { id: '1', token: '7' };
   const failed = { kind: 'failed', error: { code: 'C', text: 't' }, delayMs: 1, counts: true } as const;
@@ -92,7 +92,7 @@ test('a run that failed after its cancellation was asked for is cancelled, whate
   }
 });
 
-test('a payload is refused for U+0000 and half a surrogate pair, and not for a text that spells one', () => {
+test('checkJobs rejects U+0000 and unpaired surrogates in a payload, but accepts their escaped text', () => {
   const payloadOf = (payload: NewJob['payload']) => checkJobs([{ role: 'r', kind: 'k', payload }]);
   for (const bad of ['\0', '\\\0', '\ud800', { '\udfff': 1 }]) {
     assert.throws(() => payloadOf(bad), { code: 'INVALID_JOB' });
@@ -103,7 +103,7 @@ test('a payload is refused for U+0000 and half a surrogate pair, and not for a t
   assert.throws(() => payloadOf(circle as never), { code: 'INVALID_JOB' });
 });
 
-test('what is no job is refused with its path', () => {
+test('checkJobs rejects an invalid job field and names its path', () => {
   const job = { role: 'r', kind: 'k', payload: 1 };
   for (const [change, says] of [
     [{ prio: 1 }, /^jobs\[1\]\.prio is not a job field/],

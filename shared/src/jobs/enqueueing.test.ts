@@ -21,7 +21,7 @@ const message = (id: string, text: string, attributes = {}): Message => ({
 const toJob = ({ data }: Message): NewJob => ({
   role: 'ingest',
   kind: 'scene',
-  // As from an attribute that a message lacks.
+  // Simulates a key that is read from a missing attribute.
   key: undefined as never,
   payload: JSON.parse(data.toString()),
 });
@@ -51,7 +51,7 @@ function world() {
   return { clock, table, outcomeOf, loses: (lost: boolean) => (isLost = lost) };
 }
 
-test('a message becomes one job, however often it is delivered', async () => {
+test('enqueueing creates one job per message, however often the message is delivered', async () => {
   const { table, outcomeOf } = world();
   const one = message('1', '{"scene":42}');
   assert.deepEqual([await outcomeOf(one), await outcomeOf(one)], ['handled', 'duplicate']);
@@ -66,7 +66,7 @@ test('a message becomes one job, however often it is delivered', async () => {
   );
 });
 
-test('T20: a commit of unknown outcome is a retry, and its redelivery finds the job', async () => {
+test('T20: a commit with an unknown outcome is retried, and the redelivery is a duplicate', async () => {
   const { table, outcomeOf, loses } = world();
   loses(true);
   assert.equal(await outcomeOf(message('1', '1')), 'retry STORE_UNAVAILABLE');
@@ -74,7 +74,7 @@ test('T20: a commit of unknown outcome is a retry, and its redelivery finds the 
   assert.deepEqual([await outcomeOf(message('1', '1')), table.jobs.size], ['duplicate', 1]);
 });
 
-test('T13: another content under one dedupId is a dead letter, and so is what is no job', async () => {
+test('T13: enqueueing dead-letters a conflicting dedupId and an oversized payload', async () => {
   const { outcomeOf, table } = world();
   await outcomeOf(message('1', '1', { dedupId: 'd' }));
   assert.equal(await outcomeOf(message('2', '2', { dedupId: 'd' })), 'deadLetter KEY_CONFLICT');

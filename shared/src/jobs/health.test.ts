@@ -18,7 +18,7 @@ const GOOD: Vitals = {
 const codes = (change: Partial<Vitals>): readonly string[] =>
   judge({ ...GOOD, ...change }, thresholdsOf({})).problems.map(({ code }) => code);
 
-test('a queue is behind above each threshold, and not at it', () => {
+test('the health check reports a problem above each threshold, but not at the threshold', () => {
   assert.deepEqual(codes({}), []);
   assert.deepEqual(codes({ meanBacklog: 100.1 }), ['BACKLOG']);
   assert.deepEqual(codes({ pickUpP95Ms: 5_001 }), ['PICK_UP']);
@@ -32,7 +32,7 @@ test('a queue is behind above each threshold, and not at it', () => {
   assert.deepEqual(codes({ meanBacklog: undefined, pickUpP95Ms: undefined, snapshot: undefined }), []);
 });
 
-test('the backlog is judged by the last hour alone, and jobs that no worker takes by their age', async () => {
+test('health averages the backlog over the last hour only, and reports unclaimed jobs by their age', async () => {
   const clock = virtualClock();
   const store = memoryJobs({ clock });
   const queue = jobs(store, { clock });
@@ -56,7 +56,7 @@ test('the backlog is judged by the last hour alone, and jobs that no worker take
   );
 });
 
-test('a threshold that is none is refused', () => {
+test('thresholdsOf rejects an invalid threshold', () => {
   assert.throws(() => thresholdsOf({ backlogFor: '2d' }), { code: 'INVALID_OPTION' });
   assert.throws(() => thresholdsOf({ backlog: -1 }), { code: 'INVALID_OPTION' });
 });

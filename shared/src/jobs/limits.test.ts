@@ -50,7 +50,7 @@ const scenario = fc.record({
   used: fc.record({ a: fc.nat(3), b: fc.nat(3), none: fc.nat(3) }),
 });
 
-test('T35: a claim takes what the limits leave room for, and all of it that there are jobs for', () => {
+test('T35: chooseWithin claims as many jobs as the limits allow, and no more', () => {
   fc.assert(
     fc.property(scenario, ({ jobs, limit, suspect, running, runningPerKey, starts, startsPerKey, used }) => {
       const records = jobs.map((job, id) => record({ ...job, id } as Partial<JobRecord>));
@@ -78,7 +78,7 @@ test('T35: a claim takes what the limits leave room for, and all of it that ther
       assert.equal(new Set(taken).size, taken.length);
       assert.ok(taken.length <= Math.min(limit, Math.max(0, ofRole)));
       for (const key of ['a', 'b']) assert.ok(count(taken, key) <= Math.max(0, ofKey(key)), key);
-      // Nothing that would still fit was left.
+      // No job that fits within the limits was left unclaimed.
       const isFull = taken.length >= Math.min(limit, Math.max(0, ofRole));
       for (const key of ['a', 'b', undefined]) {
         const room = key === undefined ? Infinity : Math.max(0, ofKey(key));
@@ -88,7 +88,7 @@ test('T35: a claim takes what the limits leave room for, and all of it that ther
   );
 });
 
-test('a limit that is none is refused with its path', () => {
+test('roleLimits rejects an invalid limit and names its path', () => {
   for (const [given, message] of [
     [{}, /^limits is an object\. Expected: at least one of running/],
     [{ running: 0 }, /^limits\.running is 0\. Expected: an integer from 1 to 100000/],

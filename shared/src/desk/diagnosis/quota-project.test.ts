@@ -4,7 +4,7 @@ import { judgeError } from './doctor.ts';
 import { sendWithQuotaProject } from './quota-project.ts';
 import { googleCloud } from './rest-cloud.ts';
 
-/** Reads from the project `shop`. `denials` has Google's reason for each quota project that it rejects. */
+/** Reads from the project `shop`. `denials` maps each rejected quota project to Google's error reason. */
 async function read(login: string | undefined, denials: Readonly<Record<string, string>> = {}) {
   const charged: string[] = [];
   const send = sendWithQuotaProject(
@@ -24,21 +24,21 @@ async function read(login: string | undefined, denials: Readonly<Record<string, 
   return { outcome: `${charged.join(', ')}: ${status}`, report: `${text} ${remedy}` };
 }
 
-test("charges the deployment's project instead of the login's", async () => {
+test("a read uses the deployment's project as its quota project instead of the login's project", async () => {
   assert.equal((await read('other', { other: 'SERVICE_DISABLED' })).outcome, 'shop: ok');
 });
 
-test("uses the login's project if the deployment's project is rejected", async () => {
+test("a read falls back to the login's quota project if the deployment's project is rejected", async () => {
   for (const shop of ['USER_PROJECT_DENIED', 'SERVICE_DISABLED'])
     assert.equal((await read('other', { shop })).outcome, 'shop, other: ok');
 });
 
-test('names no project for a service account, unless its own project is rejected', async () => {
+test('a service account sends no quota project unless its default project is rejected', async () => {
   assert.equal((await read(undefined, { shop: 'USER_PROJECT_DENIED' })).outcome, 'none: ok');
   assert.equal((await read(undefined, { none: 'SERVICE_DISABLED' })).outcome, 'none, shop: ok');
 });
 
-test('reports the error that the caller can act on if both projects are rejected', async () => {
+test('if both quota projects are rejected, a read reports the error that the caller can fix', async () => {
   const viewer = await read('other', { shop: 'USER_PROJECT_DENIED', other: 'SERVICE_DISABLED' });
   assert.equal(viewer.outcome, 'shop, other: fail');
   assert.match(viewer.report, /SERVICE_DISABLED in other Enable the API .* quota project/);

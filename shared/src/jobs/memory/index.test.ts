@@ -23,7 +23,7 @@ jobsContract('in memory', async () => {
   };
 });
 
-test('rows are dropped from a list that is longer than a call has arguments', () => {
+test('drop handles a list that is longer than the maximum number of call arguments', () => {
   const rows = Array.from({ length: 300_000 }, (_, n) => n);
   assert.deepEqual([drop(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
 });
