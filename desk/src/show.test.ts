@@ -4,30 +4,30 @@ import { lengthOf, preview, relative, size, utc, valueText, visible } from './sh
 
 const shown = (text: string | Uint8Array) => preview(typeof text === 'string' ? Buffer.from(text) : text);
 
-test('data is shown as JSON that is set out, as text, or in hexadecimal', () => {
+test('preview shows data as formatted JSON, text or hexadecimal', () => {
   assert.deepEqual(shown('{"a":[1]}'), { kind: 'JSON', text: '{\n  "a": [\n    1\n  ]\n}', isCut: false });
   assert.deepEqual(shown('remind me'), { kind: 'text', text: 'remind me', isCut: false });
   assert.deepEqual(shown(Uint8Array.of(0xff, 0x00, 0x41)), { kind: 'bytes', text: 'ff 00 41', isCut: false });
   assert.deepEqual(shown(''), { kind: 'empty', text: '', isCut: false });
 });
 
-test('JSON that setting out would change is shown as it came', () => {
+test('preview leaves JSON unformatted if parsing would change it', () => {
   for (const text of ['{"id":12345678901234567890}', '{"a":1,"a":2}', '[1.0]']) {
     assert.deepEqual(shown(text), { kind: 'JSON', text, isCut: false });
   }
 });
 
-test('large data is cut, also within a character', () => {
+test('preview truncates long text, even if the byte limit splits a character', () => {
   const { text, isCut, kind } = shown(`a${'ä'.repeat(100_000)}`);
   assert.deepEqual([kind, text.length, isCut], ['text', 2_000, true]);
 });
 
-test('what no reader sees is written out, and lines stay', () => {
+test('control characters are escaped, except line breaks and tabs', () => {
   assert.equal(visible('a\u001b[2J\u202e\nb\t\u0000'), 'a\\u001b[2J\\u202e\nb\t\\u0000');
   assert.equal(shown('\u001b]0;title\u0007').text, '\\u001b]0;title\\u0007');
 });
 
-test('times, lengths and sizes are in words', () => {
+test('times, durations and sizes are formatted for humans', () => {
   const now = Date.UTC(2030, 0, 31, 8);
   assert.equal(utc(now), '2030-01-31 08:00:00 UTC');
   assert.equal(utc(Infinity), 'no time');
@@ -45,7 +45,7 @@ test('times, lengths and sizes are in words', () => {
   );
 });
 
-test('the values of a document are JSON, with times and bytes in words', () => {
+test('valueText formats a document value as JSON, with readable dates and bytes', () => {
   const value = {
     at: new Date(0),
     bytes: Buffer.from('\u0001ab'),

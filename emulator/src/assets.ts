@@ -1,6 +1,6 @@
 /**
- * Where the files are that this package runs or copies but does not import. A clone has them as sources in the other
- * workspaces. An installed package has them in `dist/bundled`, which packaging/src/npm/bundled.ts writes.
+ * Locates the files that this package runs or copies but does not import. In a clone, they are sources in the other
+ * workspaces. In an installed package, they are in `dist/bundled`, which packaging/src/npm/bundled.ts writes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

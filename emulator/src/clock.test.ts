@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RealTimers, systemClock } from './clock.ts';
 
-/** Timers of a process that is kept from work at times: it fires what is due when it works again. */
+/** Fake timers for a process that can stall. Overdue timers fire when the process runs again. */
 function heldUp(): RealTimers &
   Readonly<{ works(milliseconds: number): void; isKept(milliseconds: number): void }> {
   let now = 0;
@@ -29,7 +29,7 @@ function heldUp(): RealTimers &
   };
 }
 
-test('a timer that is due while its process works fires at its time', () => {
+test('a timer fires on time if the process does not stall', () => {
   const timers = heldUp();
   const fired: number[] = [];
   systemClock(timers).after(1_000, () => fired.push(timers.monotonic()));
@@ -37,7 +37,7 @@ test('a timer that is due while its process works fires at its time', () => {
   assert.deepEqual(fired, [1_000]);
 });
 
-test('one that was due while its process got no time waits as long again, a second at most', () => {
+test('a timer that became due during a stall is extended by its lateness, up to one second', () => {
   for (const [keptMs, moreMs] of [
     [1_600, 600],
     [10_000, 1_000],
@@ -52,7 +52,7 @@ test('one that was due while its process got no time waits as long again, a seco
   }
 });
 
-test('a process that is late again and again comes to an end after three times', () => {
+test('a timer fires after three extensions even if the process keeps stalling', () => {
   const timers = heldUp();
   let fired = 0;
   systemClock(timers).after(1_000, () => (fired += 1));
@@ -65,7 +65,7 @@ test('a process that is late again and again comes to an end after three times',
   assert.deepEqual(seen, [0, 0, 0, 1]);
 });
 
-test('what is to happen at once does, and a little late is not late', () => {
+test('a zero-delay timer and a timer that is only 100 ms late are not extended', () => {
   const timers = heldUp();
   const fired: string[] = [];
   const clock = systemClock(timers);
@@ -76,7 +76,7 @@ test('what is to happen at once does, and a little late is not late', () => {
   assert.deepEqual(fired, ['at once', 'due']);
 });
 
-test('a timer is cancelled at any time, also while it waits once more', () => {
+test('a timer can be cancelled before it is due and during an extension', () => {
   const timers = heldUp();
   const clock = systemClock(timers);
   const fail = (): never => assert.fail('it was cancelled');
@@ -88,7 +88,7 @@ test('a timer is cancelled at any time, also while it waits once more', () => {
   timers.works(10_000);
 });
 
-test('a timer of sixty days is exact, although Node’s own hold 24.8', () => {
+test("a 60-day timer fires on time despite Node's limit of 24.8 days", () => {
   const timers = heldUp();
   const fired: number[] = [];
   const daysMs = 60 * 86_400_000;

@@ -1,12 +1,12 @@
 /**
- * The one clock under all three servers. Nothing else in this package reads the time or sets a timer,
- * so that a clock that can be moved may take its place.
+ * The clock that all three servers share. Nothing else in this package reads the time or sets a timer, so a movable
+ * clock can replace it.
  *
- * A timer of any length is exact: Node's own timers overflow after 2^31 - 1 ms (24.8 days) and fire at once,
- * so longer ones are made of several.
+ * Node's timers overflow after 2^31 - 1 ms (24.8 days) and fire immediately, so longer delays are chained from several
+ * timers.
  *
- * A process that was kept from work (a busy machine, a suspended laptop) finds its timers due before it reads what its
- * clients have sent in time: acknowledgements, extensions, answers. So a timer that fires late waits once more.
+ * After a stall (a busy machine or a suspended laptop), timers fire before the process reads the acks, extensions and
+ * responses that clients sent in time. A late timer is therefore extended.
  */
 
 export type Cancel = () => void;
@@ -14,39 +14,45 @@ export type Cancel = () => void;
 export type Clock = Readonly<{
   /** Milliseconds since the epoch. */
   now(): number;
-  /** Calls `callback` once, `milliseconds` from now (at once when negative). The result cancels it. */
+  /**
+   * Calls `callback` once after `milliseconds`, or immediately if that is negative. Returns a function that cancels the
+   * timer.
+   */
   after(milliseconds: number, callback: () => void): Cancel;
   /** Present on a clock that can be moved. */
   moves?: Moves;
 }>;
 
 export type Moves = Readonly<{
-  /** Real time, which passes whatever becomes of the clock. */
+  /** Real time, which passes even if this clock is frozen or moved. */
   real: Clock;
-  /** The move that is being made; undefined while the clock runs in real time or is frozen. */
+  /** Returns the move in progress, or undefined while the clock runs in real time or is frozen. */
   current(): Move | undefined;
 }>;
 
-/** One move of a clock, which differs from every other. */
+/** One move of a clock. Each move is a distinct object. */
 export type Move = Readonly<{
-  /** Calls `act` once when the move has ended, also where it ended with an error. */
+  /** Calls `act` once after the move ends, even if it fails. */
   atEnd(act: () => void): void;
 }>;
 
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-/** So late a timer fires only where its process got no time to work. */
+/** A timer that is at least this late indicates that the process stalled. */
 const LATE_MS = 200;
-/** What it waits more at most, and how often: a process that goes on being late must come to an end all the same. */
+/** Extensions are limited in length and number, so that timers still fire in a process that keeps stalling. */
 const LONGEST_MORE_MS = 1_000;
 const MOST_TIMES_MORE = 3;
 
-/** Timers of Node, or of a test that plays a process that is kept from work. */
+/** Node's timers, or fake timers that simulate a stalled process in tests. */
 export type RealTimers = Readonly<{
-  /** Milliseconds, monotonic. */
+  /** Returns monotonic time in milliseconds. */
   monotonic(): number;
-  /** Calls `callback` in so many milliseconds, at most `LONGEST_TIMER_MS`, or later. The result cancels it. */
+  /**
+   * Calls `callback` no earlier than after `milliseconds`, which must not exceed `LONGEST_TIMER_MS`. Returns a function
+   * that cancels the timer.
+   */
   set(milliseconds: number, callback: () => void): Cancel;
 }>;
 
@@ -70,7 +76,7 @@ export function systemClock(timers: RealTimers = NODES): Clock {
         cancel = timers.set(step, () => {
           if (left > step) return arm(left - step);
           const lateMs = timers.monotonic() - dueMs;
-          // What is to happen at once is no deadline.
+          // An immediate timer is not a deadline, so it is never extended.
           if (lateMs < LATE_MS || milliseconds <= 0 || timesMore === MOST_TIMES_MORE) return callback();
           timesMore += 1;
           arm(Math.min(lateMs, LONGEST_MORE_MS));

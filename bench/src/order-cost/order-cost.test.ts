@@ -1,4 +1,4 @@
-/** The benchmark on a small scale, and what it counts by. */
+/** Tests the operation counter, and runs the benchmark at a small size. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
@@ -7,7 +7,7 @@ import { billed } from './billed.ts';
 import { costsAt } from './order-cost.ts';
 import { shuffled } from './streams.ts';
 
-// There is no metadata server to look for.
+// Stops Google's clients from searching for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const field = (number: number, bytes: Buffer = Buffer.from('x')): Buffer =>
@@ -22,7 +22,7 @@ const framed = (...messages: readonly Buffer[]): Buffer =>
   );
 const service = '/google.firestore.v1.Firestore';
 
-test('a commit is billed for each write and each delete, in whatever pieces it arrives', () => {
+test('billed counts each write and delete in a commit, however its bytes are chunked', () => {
   const write = (kind: number): Buffer => field(2, field(kind));
   const bytes = framed(Buffer.concat([field(1), write(1), write(2), write(6), write(2), field(3)]));
   const call = billed(`${service}/Commit`);
@@ -31,7 +31,7 @@ test('a commit is billed for each write and each delete, in whatever pieces it a
   assert.deepEqual(call.operations(), { reads: 0, writes: 2, deletes: 2 });
 });
 
-test('a read is billed for each document, also a missing one, and a query that finds nothing for one', () => {
+test('billed counts a read for each found or missing document, and one for an empty query', () => {
   const get = billed(`${service}/BatchGetDocuments`);
   get.sent(framed(Buffer.concat([field(1), field(2), field(2)])));
   get.answered(framed(field(3), field(1), field(2)));
@@ -43,14 +43,14 @@ test('a read is billed for each document, also a missing one, and a query that f
   assert.equal(query.operations().reads, 2);
 });
 
-test('what cannot be counted is an error', () => {
+test('billed throws for an unknown method or write kind, and for truncated or compressed messages', () => {
   assert.throws(() => billed(`${service}/Listen`), /Listen is not known/);
   assert.throws(() => billed(`${service}/Commit`).sent(framed(field(2, field(9)))), /unknown kind/);
   assert.throws(() => billed(`${service}/Commit`).sent(framed(Buffer.from([0x12, 9]))), /too early/);
   assert.throws(() => billed(`${service}/Commit`).sent(Buffer.from([1, 0, 0, 0, 0])), /compressed/);
 });
 
-test('shuffled numbers are all there, the same in every run, and none is overtaken from beyond the window', () => {
+test('shuffled returns every number in a repeatable order, displaced by less than the window', () => {
   const order = shuffled(500, 50);
   assert.deepEqual(order, shuffled(500, 50));
   assert.deepEqual(
@@ -63,7 +63,7 @@ test('shuffled numbers are all there, the same in every run, and none is overtak
   }
 });
 
-test('the benchmark runs on a small scale, and a message in turn is counted as two writes, and one read of its stream', async () => {
+test('a small benchmark run counts two writes per in-order message and one read per stream', async () => {
   const server = await startFirestore({ clock: systemClock() });
   const lines: string[] = [];
   try {

@@ -1,9 +1,9 @@
 /**
- * What in-order delivery costs in Firestore: operations per message as they are billed, counted on the wire behind
- * Google's client; how they grow with a stream's length; many keys at once beside one. On the local stack's Firestore, on
- * the same one where each call takes 15 ms more, and on Google's emulator where that is installed.
+ * Measures the billable Firestore operations per message of ordered delivery, counted between Google's client and the
+ * server. It also checks how the cost changes with stream length and with many concurrent keys. It runs on the local
+ * Firestore server, on that server with 15 ms added per call, and on Google's emulator if it is installed.
  *
- * `once` in front of it would cost two writes more. Messages come straight from an array: no delivery is lost or doubled.
+ * Adding `once` would cost two more writes. Messages come from an array, so no delivery is lost or duplicated.
  */
 import type { Limits } from '../limits.ts';
 import { onFirestores } from '../servers/firestores.ts';
@@ -15,7 +15,7 @@ type Print = (line: string) => void;
 
 type Lengths = Readonly<{ messages: readonly number[]; window: number; outstanding: number }>;
 
-/** `lengths`: of one stream, to see whether a message costs more in a longer one. */
+/** `lengths` lists stream lengths, to check whether a message costs more in a longer stream. */
 export type Sizes = Readonly<{
   warmUp: Case;
   cases: readonly (Case & Readonly<{ most: number }>)[];
@@ -44,7 +44,7 @@ const PLAIN: Sizes = {
   keys: { keys: 200, messages: 20, window: WINDOW, outstanding: 4 },
 };
 const DELAYED: Sizes = { warmUp, cases: casesOf(50, 200, 300, 1_000), keys: PLAIN.keys };
-// Each of its transactions that meets another one waits for a lock for seconds.
+// The sizes are smaller, because conflicting transactions on Google's emulator wait seconds for a lock.
 const OFFICIAL: Sizes = {
   warmUp,
   cases: casesOf(100, 200, 300, 500),

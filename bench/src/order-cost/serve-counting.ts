@@ -1,6 +1,6 @@
 /**
- * A relay to the Firestore server on the given port that counts what is billed, for as long as standard input is open.
- * GET on its control port answers the sum since the last time. A call that it cannot price ends the process.
+ * Runs a proxy that counts the billable operations sent to the given Firestore port, until standard input closes. A GET
+ * on its control port returns and resets the totals. A call with an unknown price crashes the process.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

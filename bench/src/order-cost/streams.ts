@@ -1,6 +1,6 @@
 /**
- * Ordered streams delivered straight into the middleware, and what became of them: each number must run exactly once and
- * in its turn, with the payload of its own message, or the run ends with an error.
+ * Delivers ordered streams directly to the middleware. The run fails unless each message runs exactly once, in order
+ * and with its own payload.
  */
 import { randomUUID } from 'node:crypto';
 import type { Firestore } from '@google-cloud/firestore';
@@ -10,16 +10,16 @@ import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 
 export type Stream = Readonly<{
   key: string;
-  /** Delivers a message, again and again until it is acknowledged. */
+  /** Redelivers a message until it is acknowledged. */
   deliver(number: number): Promise<void>;
   ran(): number;
   deliveries(): number;
 }>;
 
-/** A subscription's own limit of deliveries would be about this. */
+/** Roughly the delivery limit of a real subscription. */
 const MOST_DELIVERIES = 100;
 
-/** All streams of one consumer, in one process: one middleware, as a subscriber has it. */
+/** Creates a consumer whose streams share one middleware instance, as in a subscriber process. */
 export function consumerOn(firestore: Firestore): Readonly<{ stream(): Stream }> {
   const consumer = `bench-${randomUUID()}`;
   const ran = new Map<string, number>();
@@ -59,10 +59,7 @@ export function consumerOn(firestore: Firestore): Readonly<{ stream(): Stream }>
   };
 }
 
-/**
- * 1 to `count`, each up to `window` places late, so that it is overtaken by whatever is within the window. The same in
- * every run.
- */
+/** Returns 1 to `count` in a repeatable random order, with each number up to `window` positions late. */
 export function shuffled(count: number, window: number): readonly number[] {
   let seed = 1;
   const share = (): number => {
@@ -74,7 +71,7 @@ export function shuffled(count: number, window: number): readonly number[] {
     .map(({ number }) => number);
 }
 
-/** Delivers all numbers, `outstanding` at a time: the next one when one of them is acknowledged. */
+/** Delivers all numbers, with `outstanding` deliveries in flight at a time. */
 export async function deliverAll(
   stream: Stream,
   numbers: readonly number[],
@@ -90,7 +87,10 @@ export async function deliverAll(
   }
 }
 
-/** Rejects with the first failure once every one has ended: the client must not be closed under the others. */
+/**
+ * Waits for all promises to settle before rejecting with the first failure, so that the client is not closed while in
+ * use.
+ */
 export async function all(running: readonly Promise<void>[]): Promise<void> {
   for (const one of await Promise.allSettled(running)) if (one.status === 'rejected') throw one.reason;
 }

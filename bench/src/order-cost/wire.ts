@@ -1,12 +1,15 @@
 /**
- * The two envelopes of a gRPC call: messages in a stream of bytes, and the top-level fields of a protobuf message.
- * Throws for what it does not understand; nothing is skipped in silence.
+ * Splits a gRPC byte stream into messages, and a protobuf message into its top-level fields. Unsupported input throws
+ * instead of being skipped.
  */
 export type Field = Readonly<{ number: number; value: Buffer }>;
 
 const PREFIX_BYTES = 5;
 
-/** Feed it what arrives, in its order; it answers the messages that are complete: https://grpc.github.io/grpc/core/md_doc__p_r_o_t_o_c_o_l-_h_t_t_p2.html */
+/**
+ * Returns a function that takes chunks in order and returns the completed messages:
+ * https://grpc.github.io/grpc/core/md_doc__p_r_o_t_o_c_o_l-_h_t_t_p2.html
+ */
 export function messagesOf(): (bytes: Buffer) => readonly Buffer[] {
   let rest: Buffer = Buffer.alloc(0);
   return (bytes) => {
@@ -23,7 +26,7 @@ export function messagesOf(): (bytes: Buffer) => readonly Buffer[] {
   };
 }
 
-/** `value` has the field's own bytes; of a number it has those of its varint. */
+/** `value` holds the field's raw bytes. For an integer, these are the varint's bytes. */
 export function* fieldsIn(message: Buffer): Generator<Field> {
   let at = 0;
   const varint = (): number => {

@@ -1,6 +1,6 @@
 /**
- * How long a developer waits: for `npm start` and `dev`, and for the servers alone until each has answered a call over its
- * socket, the local stack's three against the two that Google ships. The sides take turns, several times.
+ * Measures startup time: of `npm start` and `dev`, and of the servers until each responds to a call. The local stack's
+ * three servers are compared with Google's two emulators, alternating over several rounds.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

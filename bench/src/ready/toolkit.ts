@@ -7,7 +7,7 @@ import { residentMb } from '../servers/start.ts';
 
 export type Start = Readonly<{ readyMs: number; residentMb: number | undefined }>;
 
-/** `args`: those of npm. `cache`: the folder of Node's compile cache; with an empty one the start is a first start. */
+/** `args` are npm's arguments. `cache` is Node's compile cache folder, and an empty folder simulates a first start. */
 export async function timeStart(args: readonly string[], cache: string): Promise<Start> {
   const begun = performance.now();
   const npm = spawn('npm', [...args, '--port-base', '0'], {
@@ -31,7 +31,7 @@ export async function timeStart(args: readonly string[], cache: string): Promise
   }
 }
 
-/** Rejects where there is no /proc. */
+/** Rejects if /proc is unavailable. */
 async function descendants(pid: number): Promise<readonly number[]> {
   const listed = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8');
   const children = listed.split(' ').filter(Boolean).map(Number);

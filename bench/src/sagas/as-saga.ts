@@ -1,4 +1,4 @@
-/** The action as a saga: an orchestrator, and a participant for each step. */
+/** Implements the workflow as a saga, with an orchestrator and one participant per step. */
 import type { Transaction } from '@google-cloud/firestore';
 import { systemClock } from 'pubsub-guarantees';
 import { delay, retryLater } from 'pubsub-guarantees/delay';
@@ -15,7 +15,7 @@ import { effect, FOUR, type Ground, serve, starter, type Steps, waiting, type Wa
 
 type Order = Readonly<{ id: string }>;
 
-/** Far above what a step takes, so that no timer comes: one is made for each saga all the same. */
+/** Far longer than a step takes, so no timer fires. Each saga still creates one. */
 const REPLY_TIMEOUT = '10m';
 
 const step = (topic: string) =>
@@ -27,7 +27,7 @@ const step = (topic: string) =>
 
 type Defined = SagaDefinition & Readonly<{ start: ReturnType<typeof fourSteps>['start'] }>;
 
-/** The four steps of the comparison, of every kind. */
+/** Defines the four steps of the comparison, covering every kind of step. */
 function fourSteps(prefix: string) {
   const [order = '', credit = '', charge = '', ship = ''] = FOUR;
   const at = (name: string) => step(`${prefix}-${name}`);
@@ -38,7 +38,7 @@ function fourSteps(prefix: string) {
     .retriable(ship, at(ship));
 }
 
-/** So many steps in a row, to count what one more of them costs. */
+/** Defines a saga of consecutive retriable steps, for measuring the cost of each extra step. */
 function rowOf(prefix: string, steps: Steps): Defined {
   const [first = '', ...others] = steps;
   let saga = defineSaga<Order>(`row-${steps.length}`, { version: 1 }).retriable(
@@ -49,7 +49,7 @@ function rowOf(prefix: string, steps: Steps): Defined {
   return saga;
 }
 
-/** Without `row`: the four steps. Topics begin with `prefix`. */
+/** Uses the four standard steps unless `row` is given. Topic names start with `prefix`. */
 export async function asSaga(ground: Ground, prefix: string, row?: Steps): Promise<Way> {
   const { firestore, queue } = ground;
   const steps = row ?? FOUR;

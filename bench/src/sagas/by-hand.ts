@@ -1,8 +1,8 @@
 /**
- * The same four steps with inbox and outbox alone, written in two ways: a coordinator that keeps the action's state in its
- * order, sends each step and gets its reply, as a program would that must know where each action stands; and a chain, in
- * which each service sends the next one on. Neither has what a saga has besides: no timeout, no compensation, no record
- * by which a step is done once however often it is asked for.
+ * Implements the same four steps with only an inbox and an outbox, in two styles. A coordinator tracks progress in the
+ * order document, sends each step and receives its reply. In a chain, each service sends the next step.
+ *
+ * Unlike a saga, neither has timeouts, compensations, or step records that make repeated commands idempotent.
  */
 import { ack } from 'pubsub-guarantees';
 import { effect, FOUR, type Ground, serve, starter, type Steps, waiting, type Way } from './services.ts';

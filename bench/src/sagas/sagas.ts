@@ -1,7 +1,7 @@
 /**
- * Sagas of four steps on the local stack: how many a second, and how long each takes from its start to its end, with 1, 10
- * and 100 at once; beside the same steps written by hand with inbox and outbox, in turn. And what a step costs in
- * Firestore, counted on the wire. All services and the orchestrator are in this process; the servers are in their own.
+ * Measures the throughput and duration of four-step sagas on the local stack, with 1, 10 and 100 running at once. The
+ * baselines implement the same steps by hand with an inbox and an outbox. It also counts the Firestore operations per
+ * step. The services and orchestrator run in this process, and the servers run separately.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,12 +20,12 @@ import type { Ground, Way } from './services.ts';
 type Print = (line: string) => void;
 
 const AT_ONCE = [1, 10, 100] as const;
-/** `BENCH_WINDOW_MS` and `BENCH_ROUNDS` make it shorter, to see that it works. */
+/** Set `BENCH_WINDOW_MS` and `BENCH_ROUNDS` for a short smoke test. */
 const WINDOW_MS = Number(process.env['BENCH_WINDOW_MS'] ?? 5_000);
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3);
-/** Sagas of each length that are counted. */
+/** The number of sagas of each length whose operations are counted. */
 const COUNTED = 20;
-/** Of one step: what Firestore bills beside the step's own read and write. */
+/** The target for billable operations per step, excluding the step's own read and write. */
 const MOST = { reads: 2, writes: 8, deletes: 2 } as const;
 const LEAST_RATIO = 0.6;
 
@@ -77,7 +77,7 @@ async function measured(
   }
 }
 
-/** The difference between rows of six steps and of two: neither a start, nor an end, nor a timer is part of it. */
+/** Subtracts a two-step saga from a six-step saga, which cancels out the cost of the start, the end and the timer. */
 async function costOfAStep(port: number, ground: Ground, judged: Limits, print: Print) {
   const OWN = { reads: 1, writes: 1, deletes: 0 };
   const step = await counted(port, async ({ firestore, take }) => {
@@ -86,7 +86,7 @@ async function costOfAStep(port: number, ground: Ground, judged: Limits, print: 
       const way = await asSaga({ ...ground, firestore }, `row-${length}`, row);
       await take();
       for (let count = 0; count < COUNTED; count += 1) await way.run(randomUUID());
-      // The last participant may still be at the removal of its row.
+      // The last participant may still be deleting its outbox row.
       await pause(1_000);
       const { operations } = await take();
       await way.close();
@@ -123,7 +123,7 @@ async function speeds(ground: Ground, judged: Limits, print: Print) {
   }
 }
 
-/** So many actions at once, each followed by the next, for the window; those under way at its end are waited for. */
+/** Keeps `atOnce` workflows running for the measurement window, then waits for the unfinished ones. */
 async function paced(way: Way, atOnce: number): Promise<Pace> {
   const times: number[] = [];
   const begun = performance.now();

@@ -1,4 +1,4 @@
-/** What all ways of one action have in common: clients, services behind subscriptions, and the effect of a step. */
+/** The parts that all implementations of the workflow share: clients, subscribed services and a step's side effect. */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import type { PubSub } from '@google-cloud/pubsub';
 import {
@@ -26,10 +26,10 @@ export type Ground = Readonly<{
   queue: TaskQueue;
 }>;
 
-/** One way to do the action: `run` resolves at its end. */
+/** One implementation of the workflow. `run` resolves when the workflow ends. */
 export type Way = Readonly<{ run(id: string): Promise<void>; close(): Promise<void> }>;
 
-/** The names of the steps, in their order. */
+/** The step names, in order. */
 export type Steps = readonly string[];
 export const FOUR: Steps = ['order', 'credit', 'charge', 'ship'];
 
@@ -46,14 +46,14 @@ export function waiting(): Waiting {
   };
 }
 
-/** Reads and writes one document: what each step does in its own transaction, whichever way it is asked for. */
+/** Reads and writes one document. Every implementation does this in each step's transaction. */
 export async function effect(firestore: Firestore, transaction: Transaction, step: string, id: string) {
   const account = firestore.collection(`effects-${step}`).doc(id);
   const before = (await transaction.get(account)).get('count') ?? 0;
   transaction.set(account, { count: Number(before) + 1, step });
 }
 
-/** Starts an action in a transaction that creates its order. */
+/** Returns a function that starts a workflow in the transaction that creates its order. */
 export function starter({ firestore, publisher }: Ground) {
   const store = firestoreOutbox(firestore);
   const box = outbox(store, { relay: relay(store, publisher, { log: silent }) });
@@ -67,7 +67,10 @@ export function starter({ firestore, publisher }: Ground) {
   };
 }
 
-/** A topic, its subscription, and the handler behind it in its inbox. `heard` gets what was acknowledged. */
+/**
+ * Creates a topic and a subscription, and runs the handler in an inbox. `heard` is called with each acknowledged
+ * message.
+ */
 export async function serve(
   { firestore, pubsub, publisher }: Ground,
   topic: string,

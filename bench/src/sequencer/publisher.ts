@@ -1,6 +1,7 @@
 /**
- * A process with publishers of one key: each publishes again as soon as it has its number, until the time is over. Says
- * when it is ready, begins when its parent says so, and ends with its parent.
+ * A child process that runs concurrent publishers on one key until the time window ends. Each publishes again as soon
+ * as it gets its sequence number. The process reports that it is ready, starts on its parent's signal and exits with
+ * its parent.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -9,16 +10,16 @@ import { WAYS, type WayName } from './ways.ts';
 
 export type Reported = Readonly<{
   numbers: readonly number[];
-  /** How many of them were answered before the time was over. */
+  /** The number of publishes that completed within the time window. */
   inTime: number;
   failed: number;
-  /** Of the failures, one. */
+  /** One example of a failure. */
   failure?: string;
-  /** Not answered some seconds after the end: what becomes of them is not known. */
+  /** The number of publishes that were still pending after the grace period. Their result is unknown. */
   unanswered: number;
 }>;
 
-/** For those that are in flight at the end. */
+/** How long to wait for publishes that are in flight when the window ends. */
 const GRACE_MS = 5_000;
 
 process.once('disconnect', () => process.exit(0));
@@ -57,6 +58,6 @@ await withClient(Number(port), async (firestore) => {
     ...(failure !== undefined && { failure }),
   };
   await new Promise((resolve) => process.send?.(reported, resolve));
-  // What is still in flight ends with the process, and its server sees the connection close.
+  // Exiting aborts the remaining publishes by closing their connections.
   process.exit(0);
 });

@@ -1,4 +1,4 @@
-/** Publishers of one key in several processes at once, and what they got: no number twice. */
+/** Runs publishers for one key in several processes, and checks that no sequence number is assigned twice. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ export type Publishing = Readonly<{
   port: number;
   way: WayName;
   processes: number;
-  /** In each process. */
+  /** The number of concurrent publishers per process. */
   publishers: number;
   windowMs: number;
 }>;
@@ -26,7 +26,7 @@ export type Published = Readonly<{
 const PUBLISHER = fileURLToPath(new URL('./publisher.ts', import.meta.url));
 const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
 
-/** Throws where a number was given twice, or where one is missing though every publish was answered and none failed. */
+/** Throws if a number was assigned twice, or if one is missing although every publish succeeded. */
 export async function publishing({
   port,
   way,
@@ -60,7 +60,7 @@ export async function publishing({
   }
 }
 
-/** A publish that failed may have its number all the same, so a hole means something only where none did. */
+/** A failed publish may still consume a number, so gaps are checked only if every publish succeeded. */
 export function check(way: string, numbers: readonly number[], areAll: boolean): void {
   const sorted = numbers.toSorted((left, right) => left - right);
   for (const [index, number] of sorted.entries()) {

@@ -1,4 +1,4 @@
-/** The benchmark on a small scale, and what it must notice. */
+/** Tests the benchmark's sequence check, and runs the benchmark at a small size. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
@@ -6,10 +6,10 @@ import { limits } from '../limits.ts';
 import { check } from './publishing.ts';
 import { numbersAt } from './sequencer.ts';
 
-// There is no metadata server to look for.
+// Stops Google's clients from searching for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
-test('a number that was given twice, a missing one and what is no number end the run', () => {
+test('check throws for a duplicate, missing or invalid sequence number', () => {
   check('x', [3, 1, 2], true);
   check('x', [4, 1, 2], false);
   assert.throws(() => check('x', [1, 2, 2], false), /2 was given twice/);
@@ -18,7 +18,7 @@ test('a number that was given twice, a missing one and what is no number end the
   assert.throws(() => check('x', [1, Number.NaN], false), /no number/);
 });
 
-test('the benchmark runs on a small scale, with every way in processes of their own', async () => {
+test('a small benchmark run measures every numbering strategy in child processes', async () => {
   const server = await startFirestore({ clock: systemClock() });
   const lines: string[] = [];
   try {

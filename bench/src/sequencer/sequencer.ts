@@ -1,8 +1,10 @@
 /**
- * Numbers of one hot key: the sequencer beside one transaction for each number, with publishers in several processes; and
- * the outbox, with the callers' own transactions and without. On the local stack's Firestore, on the same one where each
- * call takes 15 ms more, and on Google's emulator where that is installed. Every run checks that the numbers
- * are 1 to n, none twice.
+ * Measures sequence number throughput on one busy key, with publishers in several processes. It compares the sequencer
+ * with one transaction per number, and measures the outbox with and without caller transactions. Every run checks that
+ * the numbers are 1 to n without duplicates.
+ *
+ * It runs on the local Firestore server, on that server with 15 ms added per call, and on Google's emulator if it is
+ * installed.
  */
 import type { Limits } from '../limits.ts';
 import { median } from '../median.ts';
@@ -17,13 +19,14 @@ export type Sizes = Readonly<{
   windowMs: number;
   processes: number;
   publishers: number;
-  /** Callers at once with transactions of their own, in one process. */
+  /** The numbers of concurrent callers to test. Each caller uses its own transaction, and all share one process. */
   callers: readonly number[];
 }>;
 
 const DELAYED: Sizes = { rounds: 3, windowMs: 3_000, processes: 4, publishers: 50, callers: [1, 4, 16] };
 const PLAIN: Sizes = { ...DELAYED, rounds: 1, windowMs: 2_000 };
-// Transactions that meet there wait for a lock until they time out: shorter, and it would say nothing.
+// On Google's emulator, conflicting transactions wait for a lock until they time out, so a shorter window would be
+// meaningless.
 const OFFICIAL: Sizes = { ...DELAYED, rounds: 1, windowMs: 10_000, callers: [1, 4] };
 const TIMES_PLAIN = 10;
 

@@ -1,4 +1,4 @@
-/** The ways to give the messages of one key their numbers. Each answers the number once it is committed. */
+/** Strategies for assigning sequence numbers to one key's messages. Each returns the number after it is committed. */
 import { randomUUID } from 'node:crypto';
 import type { Firestore } from '@google-cloud/firestore';
 import type { OutgoingMessage, Publisher } from 'pubsub-guarantees';
@@ -16,7 +16,7 @@ const MESSAGE: OutgoingMessage = {
 };
 
 export const WAYS = {
-  /** Numbers and publishes; publishing itself is left out, so that nothing but the numbers is measured. */
+  /** Uses the sequencer with a stub publisher, so that only the numbering is measured. */
   sequencer(firestore: Firestore): Publish {
     const { publish } = sequencer(firestoreCounters(firestore));
     const publisher: Publisher = {
@@ -25,7 +25,7 @@ export const WAYS = {
     return async (key) => Number(await publish(publisher, key, MESSAGE));
   },
 
-  /** The article's: a transaction for each number. */
+  /** The article's approach: one transaction per number. */
   plain(firestore: Firestore): Publish {
     const counters = firestore.collection('plain-counters');
     return (key) =>
@@ -38,7 +38,7 @@ export const WAYS = {
       });
   },
 
-  /** The caller's own transaction, with a write of its own. */
+  /** Uses the outbox in the caller's transaction, which also writes a document. */
   reserve(firestore: Firestore): Publish {
     const box = outbox(firestoreOutbox(firestore));
     const orders = firestore.collection('orders');
@@ -52,7 +52,7 @@ export const WAYS = {
     };
   },
 
-  /** The outbox for callers without a transaction. The relay is left out. */
+  /** Uses the outbox without a caller transaction. The relay does not run. */
   sender(firestore: Firestore): Publish {
     const { send } = outboxSender(firestoreOutbox(firestore), (work) => firestore.runTransaction(work));
     return async (key) => (await send(key, MESSAGE))[0] ?? Number.NaN;

@@ -1,4 +1,7 @@
-/** The local stack in a process of its own. It sends its addresses, and answers each message with its vitals since the last. */
+/**
+ * Runs the local stack in a child process. It sends its addresses, and replies to each message with its memory use and
+ * longest pauses since the previous message.
+ */
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { startStack } from 'pubsub-guarantees-emulator';
 
@@ -13,7 +16,7 @@ new PerformanceObserver((pauses) => {
 }).observe({ type: 'gc' });
 process.on('disconnect', () => process.exit(0));
 process.on('message', () => {
-  // The monitor's own timer first: it has not seen a stall that has just ended.
+  // Waits for the monitor's timer to fire, so that it records a stall that has just ended.
   setTimeout(() => {
     const vitals: Vitals = {
       residentMb: Math.round(process.memoryUsage.rss() / 2 ** 20),

@@ -1,8 +1,10 @@
 /**
- * The local servers with 400 transactions on one document, and with a million documents, messages and tasks: time, memory,
- * and the longest stall of the event loop that all three share, beside the longest pause of V8's garbage collector. A row's
- * stall counts from the end of the row before it, so that none is left out. Each kind has a process of its own. Queries and
- * transactions are those of Google's client; what fills the servers goes over REST, which costs the client least.
+ * Stresses the local servers with 400 transactions on one document, and with a million documents, messages and tasks.
+ * It reports time, memory, the longest stall of the servers' shared event loop, and the longest garbage collection
+ * pause. Each row's stall is measured from the end of the previous row, so none is missed.
+ *
+ * Each scenario has its own process. Queries and transactions use Google's client. Bulk data is loaded over REST, which
+ * is cheapest for the client.
  */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
@@ -15,9 +17,9 @@ import type { Vitals } from './serve.ts';
 type Scene = Readonly<{
   count: number;
   firestore: Firestore;
-  /** A request to the control address; throws unless it is answered 200. */
+  /** Sends a request to the control address, and throws unless it succeeds. */
   ask(method: string, path: string, body?: object): Promise<Response>;
-  /** Prints a row: the median time of so many runs. */
+  /** Prints a row with the median time of `runs` runs. */
   measure(what: string, work: (run: number) => Promise<unknown>, runs?: number): Promise<void>;
 }>;
 
@@ -90,7 +92,7 @@ async function contention({ firestore, measure }: Scene): Promise<void> {
 async function documents(scene: Scene): Promise<void> {
   const { count, firestore, measure } = scene;
   const root = `${PROJECT}/databases/(default)/documents`;
-  // Five orders for each customer, far from each other and not in the order of the index.
+  // Gives each customer five orders, far apart and not in index order.
   const customerOf = (i: number): number => (i * 7_919) % (count / 5);
   await fill(scene, `/v1/${root}:commit`, 'writes', (i) => ({
     update: {
@@ -138,7 +140,7 @@ async function messages(scene: Scene): Promise<void> {
   assert.equal(pubsub.backlog, scene.count);
 }
 
-/** The service takes one task a call, which would make a million a matter of minutes: they are loaded. */
+/** The tasks are loaded as saved state, because creating a million with one call each would take minutes. */
 async function tasks(scene: Scene): Promise<void> {
   const { count, ask, measure } = scene;
   const [name, now] = [`${PROJECT}/locations/us-central1/queues/later`, Date.now()];

@@ -1,6 +1,6 @@
 /**
- * The three servers of the local stack and nothing else, for as long as standard input is open. Each call to Firestore
- * takes so many milliseconds more as the fourth argument says.
+ * Runs only the local stack's three servers until standard input closes. The fourth argument is a delay in milliseconds
+ * that is added to each Firestore call.
  */
 import {
   createFaults,

@@ -1,6 +1,6 @@
 /**
- * The Firestore servers that a benchmark of a store runs on, one after the other: the local stack's, the same one where
- * each call takes longer, and Google's emulator where that is installed.
+ * Runs a store benchmark on each Firestore server in turn: the local server, the local server with added latency, and
+ * Google's emulator if it is installed.
  */
 import { startOfficialFirestore } from 'pubsub-guarantees-emulator/official';
 import { type Limits, limits } from '../limits.ts';
@@ -11,10 +11,10 @@ type Print = (line: string) => void;
 
 const STORE_DELAY_MS = 15;
 
-/** What is measured on each of them; the key is the name of its figures. */
+/** The workload for each server. The keys also name the results. */
 export type SizesOf<Sizes> = Readonly<Record<'embedded' | 'delayed' | 'official', Sizes>>;
 
-/** Sets the exit code to 1 where a limit was missed. Google's emulator comes last. */
+/** Sets the exit code to 1 if a target is missed. Google's emulator runs last. */
 export async function onFirestores<Sizes>(
   sizes: SizesOf<Sizes>,
   measure: (title: string, port: number, sizes: Sizes, judged: Limits) => Promise<object>,

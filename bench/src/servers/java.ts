@@ -1,9 +1,9 @@
-/** Google's own Pub/Sub and Firestore emulators, where they and a java are installed. */
+/** Finds Google's Pub/Sub and Firestore emulators, which need Java. */
 import { type FoundOfficial, findOfficial } from 'pubsub-guarantees-emulator/official';
 
 export type JavaEmulators = FoundOfficial;
 
-/** Undefined, with a line that says what is missing, where they cannot be run. */
+/** Prints what is missing and returns undefined if the emulators cannot run. */
 export function officialEmulators(print: (line: string) => void): JavaEmulators | undefined {
   const found = findOfficial();
   if (found.ok) return found;

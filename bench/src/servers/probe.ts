@@ -1,6 +1,6 @@
 /**
- * The cheapest call that a server can answer: any status that the server itself gives counts, so that the same probe
- * serves a server that knows the resource and one that does not.
+ * Checks that a server is ready by making its cheapest call. Any status from the server counts, so the resource does
+ * not need to exist.
  */
 import { connect } from 'node:net';
 import { Client, credentials, status } from '@grpc/grpc-js';
@@ -18,7 +18,7 @@ export const TASKS: Probe = {
 };
 
 export async function answers({ method, resource }: Probe, port: number): Promise<boolean> {
-  // A gRPC channel that was refused waits a second before it tries again: it is made once the port accepts.
+  // Checks the port first, because a gRPC channel waits a second before it retries a refused connection.
   if (!(await accepts(port))) return false;
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   const code = await new Promise<number>((resolve) => {
@@ -35,7 +35,7 @@ export async function answers({ method, resource }: Probe, port: number): Promis
   return code !== status.UNAVAILABLE && code !== status.DEADLINE_EXCEEDED;
 }
 
-/** All three requests carry the resource's name as their first field (protobuf: tag 1, length, bytes). */
+/** Encodes the resource name as protobuf field 1, where all three requests have it. */
 function fieldOne(text: string): Buffer {
   const bytes = Buffer.from(text, 'utf8');
   return Buffer.concat([Buffer.from([0x0a, bytes.length]), bytes]);

@@ -1,4 +1,4 @@
-/** A redis-server of its own for a benchmark: on loopback, saving nothing, ended by its own process ID. */
+/** Starts a dedicated redis-server for a benchmark, on the loopback interface and without persistence. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { freePort } from 'pubsub-guarantees-emulator';
 
 export type RunningRedis = Readonly<{ port: number; close(): Promise<void> }>;
 
-/** Undefined, with a line that says so, where redis-server is not on the PATH. */
+/** Prints a notice and returns undefined if redis-server is not on the PATH. */
 export async function startRedis(print: (line: string) => void): Promise<RunningRedis | undefined> {
   if (spawnSync('redis-server', ['--version'], { stdio: 'ignore' }).status !== 0) {
     print('skipped: no redis-server on the PATH');

@@ -1,6 +1,4 @@
-/**
- * Servers to measure: started, timed until each has answered a call over its socket, and ended.
- */
+/** Starts and stops the servers under test, and measures the time until each responds to a call. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -11,11 +9,11 @@ import type { JavaEmulators } from './java.ts';
 import { answers, FIRESTORE, type Probe, PUBSUB, TASKS } from './probe.ts';
 
 export type RunningServers = Readonly<{
-  /** From the start of the first process until every server had answered. */
+  /** The time from the start of the first process until every server has responded. */
   readyMs: number;
   pubsub: string;
   firestorePort: number;
-  /** Resident memory of all processes, in megabytes; undefined where /proc does not say. */
+  /** Returns the resident memory of all processes in megabytes, or undefined if /proc is unavailable. */
   residentMb(): Promise<number | undefined>;
   close(): Promise<void>;
 }>;
@@ -23,15 +21,15 @@ export type RunningServers = Readonly<{
 const LIMIT_MS = 60_000;
 const POLL_MS = 10;
 const EMBEDDED = fileURLToPath(new URL('./embedded.ts', import.meta.url));
-/** As the stack's own command starts it. */
+/** The same Node flags as the local stack's command uses. */
 const FLAGS = ['--conditions=source', '--max-semi-space-size=16'];
 
 type EmbeddedOptions = Readonly<{
-  /** How much longer each call to Firestore takes (default 0). */
+  /** The delay that is added to each Firestore call. Default: 0. */
   storeDelayMs?: number;
 }>;
 
-/** Pub/Sub, Firestore and Cloud Tasks of the local stack, in one process. */
+/** Starts the local Pub/Sub, Firestore and Cloud Tasks servers in one child process. */
 export async function startEmbedded({ storeDelayMs = 0 }: EmbeddedOptions = {}): Promise<RunningServers> {
   const probes = [PUBSUB, FIRESTORE, TASKS];
   const ports = await freePorts(probes.length);
@@ -56,8 +54,8 @@ export async function startEmbedded({ storeDelayMs = 0 }: EmbeddedOptions = {}):
 }
 
 /**
- * Google's Pub/Sub and Firestore emulators, a process each. What starts them also waits for an answered call, so that
- * both sides are measured by the same rule.
+ * Starts Google's Pub/Sub and Firestore emulators in separate processes. Their launchers also wait for a response, so
+ * both sides are timed in the same way.
  */
 export async function startOfficial(found: JavaEmulators): Promise<RunningServers> {
   const begun = performance.now();
@@ -93,7 +91,7 @@ async function end(child: ChildProcess): Promise<void> {
   await gone;
 }
 
-/** Of these processes together; undefined where /proc does not say. */
+/** Returns the total resident memory of these processes, or undefined if /proc is unavailable. */
 export async function residentMb(pids: readonly (number | undefined)[]): Promise<number | undefined> {
   try {
     const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/status`, 'utf8')));

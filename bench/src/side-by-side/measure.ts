@@ -1,6 +1,4 @@
-/**
- * What is measured on one pair of servers, with Google's own clients over sockets.
- */
+/** Measures one pair of Pub/Sub and Firestore servers, using Google's clients over sockets. */
 import { Firestore } from '@google-cloud/firestore';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { median } from '../median.ts';
@@ -9,13 +7,13 @@ import type { RunningServers } from '../servers/start.ts';
 export type Figures = Readonly<{
   readyMs: number;
   idleMb: number;
-  /** From the call of publish until the handler of a streaming subscriber runs, one message at a time. */
+  /** The median time from publish to a streaming subscriber's handler, one message at a time. */
   latencyP50Ms: number;
-  /** 5,000 messages published, and all received. */
+  /** The time to publish and receive 5,000 messages. */
   bulkMs: number;
-  /** 20 clients, 20 increments each of one document, in transactions. */
+  /** The time for 20 clients to each increment one document 20 times in transactions. */
   counterMs: number;
-  /** Of 400: with the client's default attempts most increments fail on the official emulator. */
+  /** The successful increments, out of 400. With the client's default attempts, most fail on the official emulator. */
   counted: number;
 }>;
 
@@ -24,7 +22,7 @@ const WARM_UP = 20;
 const SINGLE = 60;
 const BULK = 5_000;
 const [CLIENTS, INCREMENTS] = [20, 20];
-/** What is not counted by then is not waited for. */
+/** No new increment starts after this time. */
 const COUNTER_LIMIT_MS = 20_000;
 
 export async function measure(servers: RunningServers): Promise<Figures> {
@@ -95,7 +93,7 @@ async function measureCounter(port: number): Promise<Pick<Figures, 'counterMs' |
           () => {
             counted += 1;
           },
-          // Failed after the client's own attempts: that is what is counted.
+          // An increment that fails after the client's retries is left out of the count.
           () => undefined,
         );
     }

@@ -1,6 +1,6 @@
 /**
- * The local stack's servers beside the official emulators, in turn on one machine: time to ready, memory, latency,
- * throughput, and a contended counter. Less is better in every ratio.
+ * Compares the local servers with the official emulators on one machine: startup time, memory, latency, throughput and
+ * a contended counter. Lower is better in every ratio.
  */
 import { median } from '../median.ts';
 import { officialEmulators } from '../servers/java.ts';

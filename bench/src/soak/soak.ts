@@ -1,6 +1,6 @@
 /**
- * Whether the embedded Pub/Sub server keeps anything of what is done: resident memory after 20,000 messages that were
- * published, delivered and acknowledged, and after 200,000.
+ * Checks the embedded Pub/Sub server for memory leaks by comparing its resident memory after 20,000 and after 200,000
+ * acknowledged messages.
  */
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { startEmbedded } from '../servers/start.ts';
@@ -8,9 +8,9 @@ import { startEmbedded } from '../servers/start.ts';
 const STEP = 20_000;
 const TOTAL = 200_000;
 const BYTES = 512;
-/** Published at once, and awaited: a steady flow, so that what is resident is not the size of a backlog. */
+/** The batch size. Each batch is received before the next is published, so no backlog inflates the memory. */
 const FLIGHT = 1_000;
-/** What must have arrived within this time of being published, or the run ends with an error. */
+/** The run fails if a batch does not arrive within this time. */
 const FLIGHT_LIMIT_MS = 30_000;
 
 export async function soak(print: (line: string) => void): Promise<object> {

@@ -1,4 +1,4 @@
-/** What keeps a person from using a page: axe's rules for names, roles and contrast, its width, and its focus order. */
+/** Checks a page's accessibility: axe's rules for names, roles and contrast, plus page width and focus order. */
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
 
@@ -17,8 +17,8 @@ export async function useDisplay(
 }
 
 /**
- * It runs in the page. axe refuses a positive `tabindex`, so the focus follows the document, and it is out of order where
- * a stop lies above the one before without being in a later column, or to its left on the same line.
+ * This script runs in the page. axe rejects a positive `tabindex`, so focus follows document order. An element is out
+ * of order if it is neither below nor to the right of the previous focusable element.
  */
 const INSPECT = `(async () => {
   const closed = [...document.querySelectorAll('details:not([open])')];

@@ -1,4 +1,4 @@
-/** The Chromium of this machine, for tests that look at pages as a person does; undefined where there is none. */
+/** Finds and launches the locally installed Chromium for browser tests. */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, chromium } from 'playwright-core';
@@ -19,6 +19,6 @@ export function chromiumPath(environment: NodeJS.ProcessEnv = process.env): stri
   });
 }
 
-/** The sandbox is not to be had for root, and what is opened is this machine's own pages. */
+/** Disables the sandbox, because it is unavailable to root and only local pages are opened. */
 export const openChromium = (executablePath: string): Promise<Browser> =>
   chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'], timeout: 120_000 });

@@ -47,12 +47,12 @@ try {
   );
   const page = await browser.newPage();
   page.setDefaultTimeout(600_000);
-  // A page that refreshes itself would change under the checks.
+  // Blocks the auto-refresh script, which would change the page during the checks.
   await page.route('**/desk.js', (route) => route.abort());
   let problems = 0;
   let troubles: Promise<void> | undefined;
   for (const [name, path] of screens) {
-    // The stack's own pages come first, and show what a new user sees.
+    // The local stack's pages are captured before any failures are added, to show what a new user sees.
     if (!name.startsWith('stack-')) await (troubles ??= addTroubles(toolkit));
     await page.goto(toolkit.addresses.control + path);
     if (IN_MANUAL.has(name)) await saveForManual(page, name);

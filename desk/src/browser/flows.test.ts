@@ -1,4 +1,4 @@
-/** What a person does at the desk, through Chromium, on one toolkit. Each flow has messages of its own. */
+/** Tests Desk's user flows in Chromium. All flows share one local stack, and each uses its own messages. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
@@ -7,7 +7,7 @@ import { DISPLAYS, problemsOf, useDisplay } from './accessibility.ts';
 import { chromiumPath, openChromium } from './chromium.ts';
 import { setScene } from './scene.ts';
 
-/** Far beyond what a busy machine takes: no test is about it. */
+/** The timeout is generous enough for a busy machine, because no test checks speed. */
 const PATIENCE_MS = 120_000;
 const executable = chromiumPath();
 const needsChromium = executable === undefined ? 'no Chromium is on this machine' : false;
@@ -64,7 +64,7 @@ const fill = (page: Page, name: string, value: string) =>
     .fill(value);
 const reads = (page: Page, text: string | RegExp) => page.getByRole('main').getByText(text).first().waitFor();
 
-/** From the form of a change, through its draft, to its end. */
+/** Previews the current form's plan, applies it and waits until it is done. */
 async function draftAndApply(page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Preview' }).click();
   await fill(page, 'reason', 'a rehearsal');
@@ -79,8 +79,8 @@ const comesToHave = (path: string, what: RegExp) =>
     200,
   );
 
-// The displays take turns here; `npm run screens` checks every screen and every form on all four.
-test('each screen has names, roles, contrast and focus order, and fits', {
+// Each screen is checked on only one display here. `npm run screens` checks every screen and form on all four.
+test('every screen passes the accessibility, width and focus order checks', {
   skip: needsChromium,
 }, async (t) => {
   const page = await browser!.newPage();
@@ -98,7 +98,7 @@ test('each screen has names, roles, contrast and focus order, and fits', {
 });
 
 flow(
-  'those checks find a page that is pale, too wide and out of order, and hides a field',
+  'the accessibility checks detect low contrast, overflow, wrong focus order and a zero-width field',
   'faults',
   async (page) => {
     await page.evaluate(`document.querySelector('h1').style.color = 'silver';
@@ -109,7 +109,7 @@ flow(
   },
 );
 
-flow('the first page names a paused queue, and leads to the checks', '', async (page) => {
+flow('the overview names a paused queue and links to the health checks', '', async (page) => {
   await page.getByRole('link', { name: 'The queue wake-queue is paused' }).click();
   await follow(page, 'Show passed checks');
   await reads(page, 'The subscription fifo-in-sub is attached');
@@ -129,13 +129,13 @@ test('on a phone, the menu opens without JavaScript and shows counts', { skip: n
   }),
 );
 
-flow('an operator looks a message up', 'lookup', async (page) => {
+flow('an operator looks up a message by its ID', 'lookup', async (page) => {
   await fill(page, 'Message ID or key', 'order-1');
   await page.keyboard.press('Enter');
   await reads(page, 'Done at dedup');
 });
 
-flow('an operator proves the live windows, and reads the traffic', 'windows', async (page) => {
+flow('an operator checks the live timeout settings and opens the traffic charts', 'windows', async (page) => {
   await follow(page, 'Check the live settings');
   await page.waitForURL(/live/);
   await page.getByRole('heading', { name: 'dedup', exact: true }).click();
@@ -149,7 +149,7 @@ flow('an operator proves the live windows, and reads the traffic', 'windows', as
 });
 
 flow(
-  'an operator discards a selection, and the audit has the reason',
+  'an operator discards selected dead letters, and the audit log shows the reason',
   'dead-letters/list?key=order-3',
   async (page) => {
     await page.getByRole('checkbox', { name: /^Select/ }).check();
@@ -179,7 +179,7 @@ flow('an operator cancels a schedule', 'schedules/list?consumer=delay', async (p
 });
 
 test(
-  'a costly page refreshes within 30 s, and asks nothing while it is hidden',
+  'an expensive page refreshes within 30 s, and sends no requests while it is hidden',
   { skip: needsChromium },
   () =>
     seen({}, async (page) => {
@@ -197,7 +197,7 @@ test(
     }),
 );
 
-test('a form on another site changes nothing', { skip: needsChromium }, async (t) => {
+test('a form posted from another site is rejected with 403', { skip: needsChromium }, async (t) => {
   const page = await browser!.newPage();
   t.after(() => page.close());
   page.setDefaultTimeout(PATIENCE_MS);
@@ -213,7 +213,7 @@ test('a form on another site changes nothing', { skip: needsChromium }, async (t
 });
 
 test(
-  'a new user publishes an example, sees it wait, moves the clock and sees it arrive',
+  'a new user publishes a delayed example, advances the clock and sees the message arrive',
   { skip: needsChromium },
   () =>
     seen({ viewport: { width: 1_280, height: 900 } }, async (page) => {
@@ -226,7 +226,7 @@ test(
       await page.getByRole('button', { name: 'Publish' }).click();
       await page.getByText('Published 1 message to delay-in.').waitFor();
       const due = page.getByRole('region', { name: 'Queued for later' });
-      // It comes by itself, without a reload.
+      // The row appears through auto-refresh, without a reload.
       await due.getByText('remind me').waitFor();
       await due.getByRole('button', { name: 'Move clock here' }).last().click();
       await page.getByText('Moved the clock by').first().waitFor();
@@ -237,12 +237,12 @@ test(
     }),
 );
 
-test('the desk works by keyboard and without its script', { skip: needsChromium }, () =>
+test('the publish form works by keyboard and without JavaScript', { skip: needsChromium }, () =>
   seen({ viewport: { width: 1_280, height: 900 }, javaScriptEnabled: false }, async (page) => {
     await page.goto(urlOf('/desk/?example=later'));
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    // The first stop skips to the content.
+    // The first focusable element is the link that skips to the content.
     await page.waitForURL(/#main$/);
     await page.getByLabel('Data').focus();
     for (const name of ['Attributes', 'Ordering key', 'Copies']) {

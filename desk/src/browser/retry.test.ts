@@ -119,7 +119,7 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
     assert.equal(clicks, expectedClicks, consumer);
   };
 
-  await t.test('a retry reaches only its subscriber, once', async () => {
+  await t.test('a retry delivers the message once, and only to the subscriber that failed', async () => {
     await open('billing');
     await fact(/^Will be delivered/);
     const posted = page.waitForRequest((request) => request.method() === 'POST');
@@ -152,7 +152,7 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
     ['saga', SAME_ERROR, /^Attributes/, /delay=soon/, '', 'Succeeded'],
     ['newest', /^Will fail again: .*version/, /^Data/, /"soon"/, '2', 'Succeeded'],
   ] as const) {
-    await t.test(`edit and retry for the function ${consumer}`, async () => {
+    await t.test(`an operator edits and retries a dead letter of the function ${consumer}`, async () => {
       await open(consumer);
       await fact(prediction);
       await edit(field, from, to);
@@ -161,7 +161,7 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
   }
 
   await t.test(
-    'a rejected edit keeps its text, and one that fails again leads to the new dead letter',
+    'a rejected edit keeps its input, and a failed retry links to the new dead letter',
     async () => {
       await publish('orders', { cents: 'twelve' }, { dedupId: 'order-2' });
       await untilOpen(1);

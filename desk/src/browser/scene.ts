@@ -1,9 +1,12 @@
-/** A toolkit on a bad day, for tests and screenshots: dead letters, a gap, schedules, a draft and a paused queue. */
+/**
+ * Fills a local stack with sample problems for tests and screenshots: dead letters, a gap, schedules, a draft plan and
+ * a paused queue.
+ */
 import { ACTIONS } from 'pubsub-guarantees/desk';
 import { type Toolkit, until } from 'pubsub-guarantees-emulator';
 import { pathOf } from '../page.ts';
 
-/** Calls to the control address of a toolkit. */
+/** Returns helpers that call the local stack's control address. */
 export function callsTo({ addresses: { control, project } }: Toolkit) {
   const call = async (path: string, body?: object): Promise<string> => {
     const post = {
@@ -29,7 +32,7 @@ export function callsTo({ addresses: { control, project } }: Toolkit) {
   return { call, publish, awaited };
 }
 
-/** Answers the path of every screen by its name. The names of the forms of changes begin with `form-`. */
+/** Returns each screen's path, keyed by its name. The names of forms that make changes start with `form-`. */
 export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, string>> {
   const { call, publish, awaited } = callsTo(toolkit);
   const { project } = toolkit.addresses;
@@ -61,7 +64,7 @@ export async function setScene(toolkit: Toolkit): Promise<ReadonlyMap<string, st
     'dead-letters show': `?id=${deadLetter}`,
     'plans show': `?id=${plan}`,
     'streams show': '?consumer=fifo&key=customer-7',
-    // These two exist after `addTroubles`.
+    // This saga and job exist only after `addTroubles` has run.
     'sagas show': '?instance=place-order/order-10',
     'jobs show': '?id=1',
     'schedules show': '?consumer=delay&key=call-7',

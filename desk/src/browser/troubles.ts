@@ -1,6 +1,6 @@
 /**
- * What the screenshots show beyond the scene of the tests, so that no list is empty. The library's own programs get into
- * each of these troubles; nothing is written to a store by hand.
+ * Adds more failures for the screenshots, so that no list is empty. Each failure is produced by running the library,
+ * not by writing to a store directly.
  */
 import { Firestore } from '@google-cloud/firestore';
 import { Pool } from 'pg';
@@ -13,7 +13,7 @@ import type { Toolkit } from 'pubsub-guarantees-emulator';
 import { callsTo } from './scene.ts';
 import sagas from './scene-sagas.ts';
 
-/** The toolkit must have jobs, and run the sagas of scene-sagas.ts. */
+/** The local stack must have jobs enabled and run the sagas in scene-sagas.ts. */
 export async function addTroubles(toolkit: Toolkit): Promise<void> {
   for (const add of [refuseOutboxRows, failMessages, parkSagas, compensateSaga, failJobs]) await add(toolkit);
 }
@@ -57,7 +57,7 @@ async function parkSagas(toolkit: Toolkit): Promise<void> {
   await awaited('sagas/list', /("problems".*){3}/);
 }
 
-/** Plays the participants of an order whose card is declined. */
+/** Simulates the participants' replies for an order whose card is declined. */
 async function compensateSaga(toolkit: Toolkit): Promise<void> {
   const { publish, awaited } = callsTo(toolkit);
   const { control, project } = toolkit.addresses;
@@ -116,7 +116,7 @@ async function failJobs(toolkit: Toolkit): Promise<void> {
   }
 }
 
-/** The rows do not fit the schema of their topic. */
+/** Writes outbox rows that violate their topic's schema. */
 async function refuseOutboxRows(toolkit: Toolkit): Promise<void> {
   const { call, awaited } = callsTo(toolkit);
   const { control, project: projectId, firestore: host } = toolkit.addresses;
@@ -128,7 +128,7 @@ async function refuseOutboxRows(toolkit: Toolkit): Promise<void> {
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ schemaSettings: { schema: `${project}/schemas/invoice`, encoding: 'JSON' } }),
   });
-  // A client that is not told its universe asks a metadata server.
+  // Without `universeDomain`, the client would query a metadata server.
   const firestore = new Firestore({
     projectId,
     host,
@@ -140,7 +140,7 @@ async function refuseOutboxRows(toolkit: Toolkit): Promise<void> {
   for (const slot of [{ sequenceKey: 'account-3' }, { sequenceKey: 'account-8' }, {}])
     await firestore.runTransaction(async (transaction) => (await box.reserve(transaction, slot)).add(row));
   await firestore.terminate();
-  // The sweep leaves young rows to their publisher.
+  // The sweep skips recent rows, because their writer may still publish them.
   await toolkit.clock.advance(120_000);
   await awaited('outbox/status', /("code".*){3}/);
 }

@@ -1,4 +1,4 @@
-/** The guards of a deployed desk, with real signatures, and keys that come over a socket. */
+/** Tests a deployed Desk's request checks, with real signatures and keys served over HTTP. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -25,7 +25,7 @@ const [google, stranger, rsa] = await Promise.all([
   generateKeyPair('ES256'),
   generateKeyPair('RS256'),
 ]);
-// The RSA key is among Google's, so that nothing but its algorithm can refuse it.
+// The RSA key is published too, so that only the algorithm check can reject its tokens.
 const published = await Promise.all(
   [google, rsa].map(async ({ publicKey }) => ({ ...(await exportJWK(publicKey)), kid: 'k' })),
 );
@@ -58,7 +58,7 @@ const VALID = await signed();
 
 type Headers = Record<string, string>;
 
-/** `asked` has every port that a request reached for. `perform` does so before anything else. */
+/** `asked` records every port that a request accesses. `perform` accesses one before it does anything else. */
 function setUp(environment: Headers = {}, keys = KEYS) {
   const config = readConfig({ ...ENVIRONMENT, ...environment });
   const asked: PropertyKey[] = [];
@@ -88,12 +88,12 @@ function setUp(environment: Headers = {}, keys = KEYS) {
     ).status;
   return { asked, time, send, change };
 }
-/** What the action itself answers, because no function is described. */
+/** The status of a request that reaches the action, because the description has no functions. */
 const REACHED = 404;
 
 const PATHS = ACTIONS.flatMap(({ name }) => [pathOf(name), pathOf(name, '/desk/api/v1')]);
 
-test('no request without a valid assertion reaches a store', async (t) => {
+test('a request without a valid IAP assertion gets 401 and reaches no store', async (t) => {
   const forgeries: Record<string, Headers> = {
     'no header': {},
     'unsigned headers': { 'x-goog-authenticated-user-email': 'accounts.google.com:on-call@example.com' },
@@ -128,7 +128,7 @@ test('no request without a valid assertion reaches a store', async (t) => {
   );
 });
 
-test('no change from another site or under another host reaches a store', async (t) => {
+test('a cross-site POST or an unknown host gets 403 and reaches no store', async (t) => {
   const form = { 'content-type': 'application/x-www-form-urlencoded' };
   const json = { 'content-type': 'application/json' };
   const attacks: readonly (readonly [Headers, string?])[] = [
@@ -159,7 +159,7 @@ test('no change from another site or under another host reaches a store', async 
   t.diagnostic(`refused ${attacks.length} attacks at ${PATHS.length} paths each`);
 });
 
-test('an address decides the role before its domain, and a domain only for the accounts that it manages', async () => {
+test("an email's role overrides its domain's, and a domain role applies only to managed accounts", async () => {
   const roleOf = async (claims: object) =>
     (await identify(new Request(ORIGIN, { headers: await signed(claims) }), readConfig(ENVIRONMENT), KEYS))
       .role;
@@ -173,18 +173,18 @@ test('an unsigned header does not raise the role of a valid assertion', async ()
   assert.equal(await setUp().change({ ...(await signed({ email: 'guest@example.com' })), ...unsigned }), 403);
 });
 
-test('a desk is read-only unless it is told otherwise, also for an editor', async () => {
+test('Desk is read-only by default, even for an editor', async () => {
   assert.equal(await setUp({ DESK_MODE: '' }).change(), 403);
 });
 
-test('the page of an incident needs an identity, and has the heading that others link to', async () => {
+test('an incident page requires authentication and has linkable heading IDs', async () => {
   const { send } = setUp();
   const path = '/desk/docs/incidents/README.md';
   assert.equal((await send(path)).status, 401);
   assert.match(await (await send(path, { headers: VALID })).text(), /<h2 id="rehearsing">/);
 });
 
-test('every page marks one entry of the navigation, and a form that answers a file says so', async () => {
+test('every page marks exactly one navigation entry as current', async () => {
   const { send } = setUp();
   const textOf = async (name: string) => (await send(pathOf(name), { headers: VALID })).text();
   for (const { name } of ACTIONS) {
@@ -193,7 +193,7 @@ test('every page marks one entry of the navigation, and a form that answers a fi
   assert.match(await textOf('dead-letters data'), />Download<\/button>/);
 });
 
-test('a person may make 30 changes a minute', async () => {
+test('returns 429 after 30 changes by one user in a minute', async () => {
   const { change, time } = setUp();
   for (let count = 0; count < 30; count += 1) assert.equal(await change(), REACHED);
   assert.equal(await change(), 429);
@@ -202,12 +202,12 @@ test('a person may make 30 changes a minute', async () => {
   assert.equal(await change(), REACHED);
 });
 
-test('refuses a body that is too large, and every request while the keys cannot be read', async () => {
+test('returns 413 for an oversized body, and 503 if the IAP keys cannot be fetched', async () => {
   assert.equal(await setUp().change({}, ' '.repeat(17_000_000)), 413);
   assert.equal(await setUp({}, keysAt('/down')).change(), 503);
 });
 
-test('a setting that cannot work stops the start', () => {
+test('readConfig rejects an invalid environment variable and names it', () => {
   for (const [variable, value] of [
     ['IAP_AUDIENCE', ''],
     ['IAP_AUDIENCE', ORIGIN],
@@ -220,7 +220,7 @@ test('a setting that cannot work stops the start', () => {
   }
 });
 
-test('rejects a form with too many fields, and deeply nested JSON, with the limit', async () => {
+test('rejects too many form fields or deeply nested JSON, and states the limit', async () => {
   const post = (path: string, type: string, body: string) =>
     setUp().send(path, {
       method: 'POST',

@@ -9,7 +9,7 @@ const SUBSCRIPTION = 'projects/p/subscriptions/s';
 
 type Posted = Readonly<{ path: string; body: object }>;
 
-/** Ports that answer from memory, and what was asked of them. */
+/** Creates a Desk with in-memory ports, and records the calls to them. */
 function fake(changed: Partial<DeskPorts> = {}) {
   let nowMs = NOW;
   const posted: Posted[] = [];
@@ -117,7 +117,7 @@ function fake(changed: Partial<DeskPorts> = {}) {
   const get = (path: string): Promise<Response> => desk(new Request(`http://127.0.0.1${path}`));
   const send = (path: string, fields: Readonly<Record<string, string>>): Promise<Response> =>
     desk(new Request(`http://127.0.0.1${path}`, { method: 'POST', body: new URLSearchParams(fields) }));
-  /** The page that an action leads to. */
+  /** Follows a form's redirect and returns the resulting page. */
   const follow = async (response: Response): Promise<string> => {
     assert.equal(response.status, 303);
     return (await get(response.headers.get('location') ?? '')).text();
@@ -138,7 +138,7 @@ const PAGES = [
 ];
 
 for (const path of PAGES) {
-  test(`${path.slice(0, 60)} escapes all that a message, a document or an address brings`, async () => {
+  test(`${path.slice(0, 60)} escapes hostile input and sets the security headers`, async () => {
     const response = await fake().get(path);
     const text = await response.text();
     assert.match(response.headers.get('content-type') ?? '', /^text\/html; charset=utf-8/i);
@@ -154,13 +154,13 @@ for (const path of PAGES) {
   });
 }
 
-test('the hostile text is there as text', async () => {
+test('HTML and control characters in a message are shown as escaped text', async () => {
   const text = await (await fake().get('/desk/publish')).text();
   assert.match(text, /&lt;script&gt;alert\(1\)&lt;\/script&gt;/);
   assert.match(text, /\\u001b\[2J/);
 });
 
-test('data is downloaded and not shown by the browser', async () => {
+test('message data is served as an attachment', async () => {
   const { get } = fake();
   const response = await get('/desk/subscriptions/p/s/messages/12');
   assert.equal(Buffer.from(await response.arrayBuffer()).toString(), HOSTILE);
@@ -178,7 +178,7 @@ test('the addresses of moved pages redirect', async () => {
   }
 });
 
-test('publishes what the form says, and leads back to the page', async () => {
+test('the publish form publishes its message and redirects with a notice', async () => {
   const { send, follow, posted } = fake();
   const fields = {
     topic: 'projects/p/topics/delay-in',
@@ -206,7 +206,7 @@ for (const [fields, says] of [
   ],
   [{ topic: 'projects/p/topics/t', copies: '101' }, /an integer from 1 to 100/],
 ] as const) {
-  test(`a form that is refused (${JSON.stringify(fields)}) publishes nothing, says why and keeps what was typed`, async () => {
+  test(`an invalid publish form (${JSON.stringify(fields)}) shows the error and keeps the input`, async () => {
     const { send, posted } = fake();
     const response = await send('/desk/publish', { data: 'typed before', ...fields });
     const text = await response.text();
@@ -217,7 +217,7 @@ for (const [fields, says] of [
   });
 }
 
-test('what is no form is refused, and nothing is done', async () => {
+test('a publish request that is not a form gets 400 and publishes nothing', async () => {
   const { desk, posted } = fake();
   const response = await desk(
     new Request('http://127.0.0.1/desk/publish', {
@@ -230,7 +230,7 @@ test('what is no form is refused, and nothing is done', async () => {
   assert.deepEqual(posted, []);
 });
 
-test('moves the clock to a time, and never back', async () => {
+test('/desk/clock/to advances the clock to a time but never moves it backwards', async () => {
   const { send, follow, moves } = fake();
   assert.match(
     await follow(await send('/desk/clock/to', { at: String(NOW + 60_000) })),
@@ -247,7 +247,7 @@ for (const [path, fields] of [
   ['/desk/reset', { sure: 'yes' }],
   ['/desk/reset', {}],
 ] as const) {
-  test(`${path} with ${JSON.stringify(fields)} says what is refused, as text`, async () => {
+  test(`${path} with ${JSON.stringify(fields)} shows an escaped error notice`, async () => {
     const { send, follow, moves } = fake();
     const text = await follow(await send(path, fields));
     assert.match(text, /role="alert"><strong>Not done:<\/strong> /);
@@ -256,7 +256,7 @@ for (const [path, fields] of [
   });
 }
 
-test('an action leads to a page of the desk alone, whatever the form names', async () => {
+test('a clock form never redirects outside Desk, whatever its back field contains', async () => {
   const { send } = fake();
   for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log?x\r\ny']) {
     const response = await send('/desk/clock/freeze', { back });
@@ -264,7 +264,7 @@ test('an action leads to a page of the desk alone, whatever the form names', asy
   }
 });
 
-test('the clock leads back to the page that it was moved on, unless it has a refusal to show', async () => {
+test('a clock form returns to its page on success, and shows an error notice on failure', async () => {
   const { send, follow } = fake();
   for (const back of ['/desk/topics', '/desk/schedules/show?consumer=delay&key=a%2Fb']) {
     assert.equal((await send('/desk/clock/freeze', { back })).headers.get('location'), back);
@@ -272,12 +272,12 @@ test('the clock leads back to the page that it was moved on, unless it has a ref
   }
 });
 
-test('a notice is shown by its name alone', async () => {
+test('text in the notice query parameter is not displayed', async () => {
   const text = await (await fake().get('/desk/publish?notice=You+were+robbed')).text();
   assert.equal(text.includes('robbed'), false);
 });
 
-test('a stack on the emulators of Google says that it cannot see what they hold', async () => {
+test('pages explain that they cannot show the contents of external emulators', async () => {
   const { get } = fake({ looks: {} });
   for (const path of ['/desk/publish', '/desk/topics', '/desk/documents']) {
     assert.match(await (await get(path)).text(), /uses an external \S+ server/);
@@ -285,7 +285,7 @@ test('a stack on the emulators of Google says that it cannot see what they hold'
   assert.equal((await get('/desk/waiting')).status, 200);
 });
 
-test('the parts that a browser loads are there with their types', async () => {
+test('serves the static assets with their content types, and no other files', async () => {
   const { get } = fake();
   for (const [name, type] of [
     ['desk.css', /^text\/css/],
@@ -299,7 +299,7 @@ test('the parts that a browser loads are there with their types', async () => {
   assert.equal((await get('/desk/assets/..%2fpackage.json')).status, 404);
 });
 
-test('the address alone leads to the desk', async () => {
+test('/ and /desk redirect to /desk/', async () => {
   for (const path of ['/', '/desk']) {
     const response = await fake().get(path);
     assert.deepEqual([response.status, response.headers.get('location')], [302, '/desk/']);

@@ -1,6 +1,4 @@
-/**
- * The desk on a running toolkit: over HTTP. What needs a browser is in `../browser`.
- */
+/** Tests Desk over HTTP on a running local stack. Tests that need a browser are in `../browser`. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { startToolkit, type Toolkit, until } from 'pubsub-guarantees-emulator';
@@ -36,8 +34,8 @@ async function shows(path: string, what: RegExp): Promise<string> {
   return text;
 }
 
-// First, because any operator page starts the sweep of plans, whose calls a fault plan would count.
-test('the pages of the stack itself fire no fault and take no message', async () => {
+// This test must run first, because any operator page starts the plan sweep, whose calls a fault plan would count.
+test("viewing the local stack's pages triggers no fault and consumes no message", async () => {
   await send('/desk/publish', { topic: topic('dedup-out'), data: 'waits here' });
   await shows('/desk/publish', /waits here/);
   toolkit.faults.set({
@@ -52,7 +50,7 @@ test('the pages of the stack itself fire no fault and take no message', async ()
   assert.deepEqual(toolkit.faults.log(), []);
 });
 
-test('a delayed message waits, the clock is moved to its time, and it arrives', async () => {
+test('a delayed message is listed as queued, and arrives after the clock moves to its due time', async () => {
   await send('/desk/publish', { topic: topic('delay-in'), data: 'remind me', attributes: 'delay=3888000' });
   const waits = await shows('/desk/publish', /in 4[45] days[\s\S]*remind me/);
   const [, at = ''] = /name="at" value="(\d+)"/.exec(waits) ?? [];
@@ -63,7 +61,7 @@ test('a delayed message waits, the clock is moved to its time, and it arrives', 
   assert.ok(toolkit.clock.now() >= Date.now() + 44 * DAY_MS);
 });
 
-test('a duplicate, a message ahead of its turn and a stale one are lines of the log', async () => {
+test('the log page shows duplicate, held and stale messages', async () => {
   const twice = { topic: topic('dedup-in'), data: 'pay', attributes: 'dedupId=order-1', copies: '2' };
   await send('/desk/publish', twice);
   await shows('/desk/log', /duplicate: acknowledged without running the handler/);
@@ -87,7 +85,7 @@ test('a duplicate, a message ahead of its turn and a stale one are lines of the 
   assert.match(arrived, /1 waiting, 0 in flight/);
 });
 
-test('a schedule is listed by its key, and is replaced', async () => {
+test('a schedule is listed by its key, and replacing it marks its old task obsolete', async () => {
   const call = (seconds: number) => ({
     topic: topic('delay-in'),
     data: 'the call',

@@ -5,7 +5,7 @@ import type { Desk } from 'pubsub-guarantees/desk';
 import { operatorApp } from './app.ts';
 import { menuCounts } from './menu-counts.ts';
 
-/** Returns where the menu entry Runs redirects to, in a deployment without functions. */
+/** Returns the redirect target of the Runs menu entry in a deployment without functions. */
 async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): Promise<string | null> {
   const desk = {
     description: { functions: [], orchestrators },
@@ -21,7 +21,7 @@ async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): P
     frame: () => ({ brand: 'shop' }),
     counts: menuCounts(async () => ({}), 0),
   });
-  // An unreadable saga store also leads to Sagas, so rule that out.
+  // An unreadable saga store also redirects to Sagas, so check that the store is readable.
   const sagas = await app.request('/desk/api/v1/sagas/list');
   assert.equal(sagas.status, 200, await sagas.text());
   const response = await app.request('/desk/runs');
@@ -31,11 +31,11 @@ async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): P
 
 const jobs: Desk['jobs'] = () => assert.fail('The redirect must not open the job database.');
 
-test('Runs opens Jobs if there is a job database and no orchestrator', async () => {
+test('the Runs menu entry opens Jobs if there is a job database and no orchestrator', async () => {
   assert.equal(await openRuns([], jobs), '/desk/jobs/list');
 });
 
-test('Runs opens Sagas if there is an orchestrator, or no job database', async () => {
+test('the Runs menu entry opens Sagas if there is an orchestrator or no job database', async () => {
   assert.equal(await openRuns([{ consumer: 'orders', topic: 'orders' }], jobs), '/desk/sagas/list?state=all');
   assert.equal(await openRuns([], undefined), '/desk/sagas/list?state=all');
 });

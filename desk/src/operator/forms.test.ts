@@ -4,11 +4,11 @@ import { actionOf, fieldText, inputOf } from './forms.ts';
 
 const skip = actionOf('streams skip') ?? assert.fail();
 
-test('a key comes back from a form as it was, whatever it contains', () => {
+test('a key with quotes or control characters survives a round trip through a form', () => {
   const keys = ['plain', 'a\nb', 'a\r\nb', '\u001b[2J', '"', '"quoted"', '"a\\nb"', '"\\"a\\""', '\u202e'];
   assert.deepEqual(inputOf(skip, { keys: keys.map(fieldText).join('\r\n') }), { keys });
 });
 
-test('quotes that an operator types around a plain key are part of it', () => {
+test('quotes that an operator types around a plain key stay part of the key', () => {
   assert.deepEqual(inputOf(skip, { keys: '"quoted"' }), { keys: ['"quoted"'] });
 });

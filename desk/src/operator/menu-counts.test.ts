@@ -14,7 +14,7 @@ test('pages share one read until the counts expire', async () => {
   assert.deepEqual(await shown(counts), { deadLetters: '2' });
 });
 
-test('a read that hangs leaves the previous counts and is not repeated, and a failed read clears them', async () => {
+test('a hanging read keeps the previous counts without a second read, and a failed read clears them', async () => {
   const hanging = Promise.withResolvers<Attention>();
   let reads = 0;
   const counts = menuCounts(async () => (++reads === 1 ? { runs: '4' } : hanging.promise), 0);

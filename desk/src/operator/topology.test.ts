@@ -33,6 +33,6 @@ test('a long chain continues as a new tree', async () => {
   );
 });
 
-test('names stay text', async () => {
+test('topic and consumer names are HTML-escaped', async () => {
   assert.equal(await outline('<i> <u> <s>'), '(&lt;i&gt;(&lt;u&gt; &lt;s&gt;))');
 });

@@ -1,10 +1,10 @@
-/** One timer that can be set again: a queue needs a single one, whatever waits in it. */
+/** A timer that can be rescheduled. A queue needs only one, however many tasks it holds. */
 import type { Cancel, Clock } from '../clock.ts';
 
 export type Alarm = Readonly<{
-  /** Milliseconds since the epoch; undefined when it is not set. */
+  /** The firing time in milliseconds since the epoch, or undefined if the alarm is not set. */
   readonly atMs: number | undefined;
-  /** Takes the place of the time set before. */
+  /** Replaces the previous firing time. Undefined clears the alarm. */
   set(atMs: number | undefined): void;
 }>;
 

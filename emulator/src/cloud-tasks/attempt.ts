@@ -1,6 +1,6 @@
 /**
- * One attempt of a task: the request that goes out, and what its outcome does to the task's counters. The order of
- * dispatches, retries and the end of the task are the queue's business.
+ * Sends one attempt of a task and records its outcome in the task's counters. The queue handles dispatch order, retries
+ * and task removal.
  */
 import type { Outgoing } from '../faults/outgoing.ts';
 import type { Identity } from '../identity.ts';
@@ -12,23 +12,23 @@ import { countsAsExecution, previousOf, statusOf, type Outcome } from './outcome
 import type { AppEngineTarget, Target } from './target.ts';
 import type { AttemptRecord, Task } from './task.ts';
 
-/** The base URL of the App Engine service that the routing names; undefined when there is none. */
+/** Returns the base URL of the App Engine service for this routing, or undefined if there is none. */
 export type AppEngineLocator = (
   routing: Readonly<{ service?: string; version?: string; instance?: string }>,
 ) => string | undefined;
 
 export type AttemptPorts = Readonly<{
   sender: HttpSender;
-  /** Sends them with the faults that are asked for. */
+  /** Sends requests through the fault plan. */
   requests?: Outgoing<Outcome>;
   appEngine: AppEngineLocator | undefined;
-  /** Signs the tokens of tasks that ask for one. */
+  /** Signs OIDC tokens for tasks that request one. */
   identity: Identity | undefined;
-  /** The attempts that have no outcome yet, those of deleted queues and tasks among them. */
+  /** The attempts in flight, including those of deleted queues and tasks. */
   onWire: Set<AttemptRecord>;
 }>;
 
-/** Counts the dispatch and sends it. `done` is called later, or never when the sender is closed first. */
+/** Counts the dispatch and sends it. `done` is called asynchronously, or never if the sender closes first. */
 export function startAttempt(
   ports: AttemptPorts,
   task: Task,
@@ -65,7 +65,7 @@ export function startAttempt(
   const request = { url, method, body, headers: all, deadlineMs: task.deadlineMs };
   const send = (answered: (outcome: Outcome) => void) => {
     ports.sender.send(request, answered);
-    // What is on the wire ends with the sender alone.
+    // There is nothing to cancel, because only closing the sender aborts a request in flight.
     return () => {};
   };
   if (ports.requests === undefined) send(settled);
@@ -82,7 +82,7 @@ function locate(target: Target, appEngine: AppEngineLocator | undefined): string
   const named = JSON.stringify(target.routing);
   try {
     const base = appEngine?.(givenRouting(target));
-    // Joined as text: resolving a URI like //host/path against the base would leave the application.
+    // The URL is concatenated, because resolving a URI such as //host/path against the base would change the host.
     if (base !== undefined) return `${base.replace(/\/+$/, '')}${target.relativeUri}`;
     return { error: `no App Engine service runs for the routing ${named}` };
   } catch (error) {
@@ -98,7 +98,7 @@ function givenRouting({ routing }: AppEngineTarget): {
   return Object.fromEntries(Object.entries(routing).filter(([, value]) => value !== ''));
 }
 
-/** Writes the outcome into the task. */
+/** Updates the task's counters and the attempt record with the outcome. */
 export function recordOutcome(task: Task, record: AttemptRecord, outcome: Outcome, now: number): void {
   const { kind } = task.target;
   task.inFlight -= 1;

@@ -9,7 +9,7 @@ let fixture: Fixture;
 before(async () => {
   fixture = await startFixture();
   await fixture.client.createQueue({ parent: fixture.parent, queue: { name: fixture.queue } });
-  // Nothing here is about dispatching.
+  // The queue is paused, because these tests do not cover dispatching.
   await fixture.client.pauseQueue({ name: fixture.queue });
 });
 after(() => fixture.close());
@@ -35,7 +35,7 @@ function refusal(code: number, text: string | RegExp) {
 }
 const invalid = (text: string | RegExp) => refusal(status.INVALID_ARGUMENT, text);
 
-test('makes up a name, and fills in method, deadline, times and headers', async () => {
+test('createTask generates a name and fills in the default method, deadline, times and headers', async () => {
   const created = await create(http({ body: Buffer.from('x') }));
   assert.match(created.name ?? '', new RegExp(`^${fixture.queue}/tasks/[0-9]{20}$`));
   assert.equal(created.httpRequest?.httpMethod, 'POST');
@@ -48,7 +48,7 @@ test('makes up a name, and fills in method, deadline, times and headers', async 
   assert.notEqual((await create(http())).name, created.name);
 });
 
-test('keeps the headers that the recordings show, for both kinds of target', async () => {
+test('createTask stores the same headers as the real service for HTTP and App Engine targets', async () => {
   const agent = 'AppEngine-Google; (+http://code.google.com/appengine)';
   const body = Buffer.alloc(17);
   const given = { 'X-Mixed-Case': 'preserve-me', 'content-type': 'application/json' };
@@ -74,7 +74,7 @@ test('keeps the headers that the recordings show, for both kinds of target', asy
   );
 });
 
-test('answers the recorded errors for illegal names', async () => {
+test("createTask rejects invalid task names with the real service's errors", async () => {
   for (const id of ['orders/42 ü', 'not a valid id', '', 'x'.repeat(501)]) {
     await assert.rejects(
       create({ name: `${fixture.queue}/tasks/${id}`, ...http() }),
@@ -93,7 +93,7 @@ test('answers the recorded errors for illegal names', async () => {
   await assert.rejects(create({ name: 'a', ...http() }), invalid(/^Task name must be formatted/));
 });
 
-test('answers ALREADY_EXISTS for a name in use and for an hour after the task is gone', async () => {
+test('createTask returns ALREADY_EXISTS for a name in use, and for an hour after its deletion', async () => {
   const { client, clock } = fixture;
   const named = { name: `${fixture.queue}/tasks/t-x`, ...http() };
   const exists = refusal(status.ALREADY_EXISTS, 'Requested entity already exists');
@@ -117,7 +117,7 @@ test('answers ALREADY_EXISTS for a name in use and for an hour after the task is
   await create(named);
 });
 
-test('answers NOT_FOUND as recorded for an unknown task', async () => {
+test('getTask, deleteTask and runTask return NOT_FOUND for an unknown task', async () => {
   const unknown = refusal(status.NOT_FOUND, 'Requested entity was not found.');
   const name = `${fixture.queue}/tasks/unknown`;
   await assert.rejects(fixture.client.getTask({ name }), unknown);
@@ -125,7 +125,7 @@ test('answers NOT_FOUND as recorded for an unknown task', async () => {
   await assert.rejects(fixture.client.runTask({ name }), unknown);
 });
 
-test('takes an absent or past schedule time as now', async () => {
+test('createTask treats a missing or past schedule time as now', async () => {
   const now = fixture.clock.now() / 1000;
   for (const scheduleTime of [undefined, { seconds: 0 }, { seconds: -31_536_000 }, inMs(-1)]) {
     const created = await create({ ...http(), ...(scheduleTime && { scheduleTime }) });
@@ -133,7 +133,7 @@ test('takes an absent or past schedule time as now', async () => {
   }
 });
 
-test('accepts a schedule time of 720 hours ahead and refuses anything beyond, and nonsense', async () => {
+test('createTask rejects a schedule time that is invalid or more than 720 hours ahead', async () => {
   await create({ ...http(), scheduleTime: inMs(720 * HOUR_MS) });
   await assert.rejects(
     create({ ...http(), scheduleTime: inMs(720 * HOUR_MS + 1) }),
@@ -149,7 +149,7 @@ test('accepts a schedule time of 720 hours ahead and refuses anything beyond, an
   await assert.rejects(create({ ...http(), scheduleTime: { nanos: -1 } }), invalid(/not a valid Timestamp/));
 });
 
-test('checks the URL of an HTTP target', async () => {
+test('createTask validates the URL of an HTTP target', async () => {
   const scheme = invalid("HttpTarget.url must start with 'http://' or 'https://'.");
   await assert.rejects(create(http({ url: '' })), invalid('HttpRequest.url is required.'));
   for (const url of ['127.0.0.1/x', 'ftp://127.0.0.1/x', '/x'])
@@ -162,7 +162,7 @@ test('checks the URL of an HTTP target', async () => {
   assert.equal(created.httpRequest?.url, 'http://127.0.0.1:9/%zz');
 });
 
-test('checks the relative URI of an App Engine target, "/" where there is none', async () => {
+test('createTask validates an App Engine target\'s relative URI, which defaults to "/"', async () => {
   await assert.rejects(create(appEngine({ relativeUri: 'x' })), invalid(/must begin with "\/"/));
   await assert.rejects(create(appEngine({ relativeUri: '/a b' })), invalid(/spaces/));
   await assert.rejects(
@@ -172,7 +172,7 @@ test('checks the relative URI of an App Engine target, "/" where there is none',
   assert.equal((await create(appEngine({ relativeUri: '' }))).appEngineHttpRequest?.relativeUri, '/');
 });
 
-test('shows the routing of an App Engine target with its host', async () => {
+test('createTask computes the host of an App Engine target from its routing', async () => {
   const { appEngineHttpRequest } = await create(
     appEngine({ appEngineRouting: { service: 'republisher', version: 'v1', host: 'ignored' } }),
   );
@@ -180,7 +180,7 @@ test('shows the routing of an App Engine target with its host', async () => {
   assert.equal(appEngineHttpRequest?.appEngineRouting?.host, 'v1.republisher.demo-project.appspot.com');
 });
 
-test('accepts a body only with the methods that may have one', async () => {
+test('createTask accepts a body only with HTTP methods that allow one', async () => {
   const body = Buffer.from('x');
   for (const httpMethod of ['POST', 'PUT', 'PATCH']) await create(http({ httpMethod, body }));
   for (const httpMethod of ['GET', 'HEAD', 'DELETE', 'OPTIONS']) {
@@ -191,7 +191,7 @@ test('accepts a body only with the methods that may have one', async () => {
   await assert.rejects(create(appEngine({ httpMethod: 'PATCH', body })), invalid(/A body is allowed/));
 });
 
-test('checks headers: what cannot be sent, doubles, and 80 KB', async () => {
+test('createTask rejects headers that are invalid, duplicated or 80 KB in total', async () => {
   await assert.rejects(create(http({ headers: { 'a b': 'x' } })), invalid(/cannot be sent/));
   await assert.rejects(create(http({ headers: { a: 'x\r\ny: z' } })), invalid(/cannot be sent/));
   await assert.rejects(create(http({ headers: { a: 'Łódź' } })), invalid(/cannot be sent/));
@@ -199,7 +199,7 @@ test('checks headers: what cannot be sent, doubles, and 80 KB', async () => {
   await assert.rejects(create(http({ headers: { a: 'x'.repeat(81_919) } })), invalid(/80KB/));
 });
 
-test('accepts deadlines in the interval of the kind of target', async () => {
+test('createTask enforces the dispatch deadline range of each target type', async () => {
   const withDeadline = (target: object, seconds: number) =>
     create({ ...target, dispatchDeadline: { seconds } }).then((task) =>
       Number(task.dispatchDeadline?.seconds),
@@ -215,7 +215,7 @@ test('accepts deadlines in the interval of the kind of target', async () => {
   await assert.rejects(withDeadline(http(), -20), invalid(/dispatchDeadline/));
 });
 
-test('accepts a task of 1,048,569 bytes as stored and refuses one more', async () => {
+test('createTask accepts a stored size of 1,048,569 bytes and rejects one byte more', async () => {
   const name = `${fixture.queue}/tasks/size`;
   await assert.rejects(
     create({ name, ...http({ body: Buffer.alloc(1_100_000) }) }),
@@ -235,7 +235,7 @@ test('accepts a task of 1,048,569 bytes as stored and refuses one more', async (
   await create({ name, ...http({ body: Buffer.alloc(1_048_569 - overhead) }) });
 });
 
-test('accepts 100 KB and no more where that is the cap, for both kinds of target', async () => {
+test('maxTaskBytes limits the task size for HTTP and App Engine targets', async () => {
   const cap = 102_400;
   const small = await startFixture({ maxTaskBytes: cap });
   try {
@@ -257,7 +257,7 @@ test('accepts 100 KB and no more where that is the cap, for both kinds of target
   }
 });
 
-test('takes tasks in a queue that is called "tasks"', async () => {
+test('createTask works in a queue named "tasks"', async () => {
   const { client, parent } = fixture;
   const queue = `${parent}/queues/tasks`;
   await client.createQueue({ parent, queue: { name: queue } });
@@ -267,7 +267,7 @@ test('takes tasks in a queue that is called "tasks"', async () => {
   assert.equal((await client.getTask({ name }))[0].name, name);
 });
 
-test('refuses what it cannot do and what is missing', async () => {
+test('createTask rejects unsupported authentication and a missing task or target', async () => {
   const serviceAccountEmail = 'a@demo-project.iam.gserviceaccount.com';
   await assert.rejects(
     create(http({ oidcToken: { serviceAccountEmail } })),
@@ -285,7 +285,7 @@ test('refuses what it cannot do and what is missing', async () => {
   await assert.rejects(fixture.client.createTask({ parent: fixture.queue }), invalid(/task is required/));
 });
 
-test('shows the body in the full view only', async () => {
+test('getTask returns the body only in the FULL view', async () => {
   const body = Buffer.from([0x1f, 0x8b, 0x08, 0x00, 0xff, 0xfe]);
   const { name } = await create(http({ body }));
   const [basic] = await fixture.client.getTask({ name: name ?? '' });
@@ -295,7 +295,7 @@ test('shows the body in the full view only', async () => {
   assert.deepEqual(Buffer.from(full.httpRequest?.body as Uint8Array), body);
 });
 
-test('lists tasks page by page, also while others are deleted, and ends a page before it is too large', async () => {
+test('listTasks pages correctly despite deletions, and limits the bytes per page', async () => {
   const { client, parent } = fixture;
   const queue = `${parent}/queues/listed`;
   await client.createQueue({ parent, queue: { name: queue } });

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startFixture, START_MS, until, type Fixture, type Received } from './fixture.ts';
 
 const DAY_MS = 24 * 3_600_000;
-/** Below the default deadline of a dispatch: a request that should not be there is not cut off by the jump. */
+/** Shorter than the default dispatch deadline, so advancing the clock does not abort an unexpected request. */
 const MINUTES_MS = 300_000;
 const APP_ENGINE_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
 
@@ -28,10 +28,13 @@ const nothingInFlight = (): Promise<unknown> =>
   until(() => fixture.tasks.stats().inFlight === 0, 'nothing in flight');
 const done = (): Promise<unknown> =>
   until(() => fixture.tasks.stats().pending === 0 && fixture.tasks.stats().inFlight === 0, 'all tasks done');
-/** Gives a request that should not be there the time to arrive. */
+/** Gives an unexpected request time to arrive. */
 const settle = (): Promise<void> => sleep(30);
 
-/** Creates a task, answers its attempts with the statuses in turn, moves the clock over every backoff, and returns the requests. */
+/**
+ * Creates a task, responds to its attempts with `statuses` in order, advances the clock past each backoff, and returns
+ * the requests.
+ */
 async function attempts(
   task: object,
   statuses: readonly (number | 'hang')[],
@@ -43,7 +46,7 @@ async function attempts(
     await received(n + 1);
     if (status === 'hang') fixture.clock.advance(deadlineMs);
     await nothingInFlight();
-    // No further: a jump beyond the deadline of the next attempt would end that too.
+    // Advances only to the next due time, because passing the next attempt's deadline would abort that attempt.
     fixture.clock.advance((fixture.tasks.stats().nextDueMs ?? fixture.clock.now()) - fixture.clock.now());
   }
   await done();
@@ -53,7 +56,7 @@ async function attempts(
 const column = (requests: readonly Received[], header: string): (string | undefined)[] =>
   requests.map(({ headers }) => headers[header]?.toString());
 
-test('B39: every answer but 2xx is tried again, and attempts are counted as recorded, against an HTTP target', async () => {
+test("B39: retries an HTTP target after every non-2xx status, with the real service's attempt headers", async () => {
   await openQueue();
   const named = { name: `${fixture.queue}/tasks/counted`, ...http() };
   const requests = await attempts(named, [503, 404, 429, 500, 302, 200], 0);
@@ -70,7 +73,7 @@ test('B39: every answer but 2xx is tried again, and attempts are counted as reco
   }
 });
 
-test('B39: every answer but 2xx is tried again, and attempts are counted as recorded, against an App Engine target', async () => {
+test('B39: retries an App Engine target after every non-2xx status, with the real attempt headers', async () => {
   await openQueue();
   const requests = await attempts(appEngine(), [503, 404, 429, 500, 302, 200], 0);
   assert.deepEqual(column(requests, 'x-appengine-taskretrycount'), ['0', '1', '2', '3', '4', '5']);
@@ -86,7 +89,7 @@ test('B39: every answer but 2xx is tried again, and attempts are counted as reco
   }
 });
 
-test('treats a response that does not come before the deadline as recorded', async () => {
+test("aborts a request at its dispatch deadline and reports the timeout in the retry's headers", async () => {
   await openQueue();
   const [first, second] = await attempts(
     { ...http(), dispatchDeadline: { seconds: 15 } },
@@ -116,7 +119,7 @@ test('treats a response that does not come before the deadline as recorded', asy
   assert.equal(last?.headers['x-appengine-taskretryreason'], 'Instance Unavailable');
 });
 
-test('any 2xx is success and the task is gone', async () => {
+test('any 2xx response completes and removes the task', async () => {
   await openQueue();
   for (const [n, status] of [200, 201, 202, 204, 299].entries()) {
     fixture.target.answer.with = () => status;
@@ -130,7 +133,7 @@ test('any 2xx is success and the task is gone', async () => {
   assert.equal(fixture.tasks.stats().succeeded, 5);
 });
 
-test('remembers the name of a task that ran, for an hour', async () => {
+test('the name of a completed task cannot be reused for an hour', async () => {
   await openQueue();
   const named = { name: `${fixture.queue}/tasks/ran`, ...http() };
   await create(named);
@@ -142,7 +145,7 @@ test('remembers the name of a task that ran, for an hour', async () => {
   await received(2);
 });
 
-test('dispatches at the schedule time by the clock, not a millisecond before, also 29 days ahead', async () => {
+test('dispatches a task exactly at its schedule time, even 29 days ahead', async () => {
   await openQueue();
   const seconds = START_MS / 1000 + 29 * 86_400;
   await create({ ...http(), scheduleTime: { seconds, nanos: 250_000_001 } });
@@ -155,7 +158,7 @@ test('dispatches at the schedule time by the clock, not a millisecond before, al
   assert.equal(request?.headers['x-cloudtasks-tasketa'], `${seconds}.250000`);
 });
 
-test('dispatches in the order of the schedule times, whatever the order of creation', async () => {
+test('dispatches tasks in schedule order, not creation order', async () => {
   await openQueue({ rateLimits: { maxConcurrentDispatches: 1 } });
   for (const second of [3, 1, 2]) {
     const body = Buffer.from(String(second));
@@ -170,7 +173,7 @@ test('dispatches in the order of the schedule times, whatever the order of creat
   );
 });
 
-test('B39: backs off by the retry settings and deletes the task after its last attempt, with a log line', async () => {
+test('B39: backs off according to retryConfig, then deletes and logs the task after its last attempt', async () => {
   await openQueue({
     retryConfig: {
       maxAttempts: 5,
@@ -202,7 +205,7 @@ test('B39: backs off by the retry settings and deletes the task after its last a
   assert.equal(fixture.tasks.stats().givenUp, 1);
 });
 
-test('shows the attempts of a task', async () => {
+test("getTask reports a task's attempts and its next retry time", async () => {
   await openQueue();
   fixture.target.answer.with = () => 404;
   const name = await create(http());
@@ -217,7 +220,7 @@ test('shows the attempts of a task', async () => {
   assert.equal(task.scheduleTime?.nanos, 100_000_000, 'the time of the retry');
 });
 
-test('deletes a task that is 31 days old, in spite of unlimited attempts', async () => {
+test('deletes a task after 31 days, even with unlimited attempts', async () => {
   const twoDays = { seconds: 2 * 86_400 };
   await openQueue({ retryConfig: { maxAttempts: -1, minBackoff: twoDays, maxBackoff: twoDays } });
   fixture.target.answer.with = () => 500;
@@ -232,7 +235,7 @@ test('deletes a task that is 31 days old, in spite of unlimited attempts', async
   assert.match(fixture.lines.at(-1) ?? '', /is 31 days old; it is deleted/);
 });
 
-test('keeps to the rate: a burst, then one dispatch per interval', async () => {
+test('maxDispatchesPerSecond allows a burst, then one dispatch per interval', async () => {
   await openQueue({ rateLimits: { maxDispatchesPerSecond: 2 } });
   await Promise.all(Array.from({ length: 14 }, () => create(http())));
   await received(10);
@@ -245,7 +248,7 @@ test('keeps to the rate: a burst, then one dispatch per interval', async () => {
   }
 });
 
-test('keeps to the number of concurrent dispatches', async () => {
+test('maxConcurrentDispatches limits the requests in flight', async () => {
   await openQueue({ rateLimits: { maxConcurrentDispatches: 3 } });
   fixture.target.answer.with = () => 'hang';
   await Promise.all(Array.from({ length: 8 }, () => create(http())));
@@ -258,7 +261,7 @@ test('keeps to the number of concurrent dispatches', async () => {
   await done();
 });
 
-test('does not dispatch from a paused queue, and dispatches what is due when it is resumed', async () => {
+test('a paused queue dispatches its due tasks only after it is resumed', async () => {
   await openQueue();
   const [paused] = await fixture.client.pauseQueue({ name: fixture.queue });
   assert.equal(paused.state, 'PAUSED');
@@ -271,7 +274,7 @@ test('does not dispatch from a paused queue, and dispatches what is due when it 
   await received(1);
 });
 
-test('runs a task at once on demand, in a paused queue too, and retries it from then', async () => {
+test('runTask dispatches immediately, even in a paused queue, and schedules the retry from then', async () => {
   await openQueue();
   await fixture.client.pauseQueue({ name: fixture.queue });
   fixture.target.answer.with = (n) => (n < 2 ? 500 : 200);
@@ -288,7 +291,7 @@ test('runs a task at once on demand, in a paused queue too, and retries it from 
   await assert.rejects(fixture.client.runTask({ name }), { code: 5 });
 });
 
-test('a task that is deleted while it is dispatched is not tried again', async () => {
+test('a task that is deleted during its dispatch is not retried', async () => {
   await openQueue();
   fixture.target.answer.with = () => 'hang';
   const name = await create(http());
@@ -301,7 +304,7 @@ test('a task that is deleted while it is dispatched is not tried again', async (
   assert.equal(fixture.target.received.length, 1);
 });
 
-test('a deleted queue dispatches nothing any more', async () => {
+test('a deleted queue dispatches no more tasks', async () => {
   await openQueue();
   await create({ ...http(), scheduleTime: { seconds: START_MS / 1000 + 1 } });
   await fixture.client.deleteQueue({ name: fixture.queue });

@@ -1,6 +1,6 @@
 /**
- * For tests: a Cloud Tasks server on a manual clock, Google's own client for it, and an HTTP server as the target of
- * tasks, which answers what the test says. `close` ends all three.
+ * Test fixture: a Cloud Tasks server on a manual clock, Google's client, and an HTTP target whose responses the test
+ * controls. `close` stops all three.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http';
@@ -22,7 +22,7 @@ export type Received = Readonly<{
 type Target = Readonly<{
   url: string;
   received: readonly Received[];
-  /** A status to answer with, or 'hang' to leave the request open; for the n-th request, counted from 0. */
+  /** Returns the status for the nth request (from 0), or 'hang' to leave the request open. */
   answer: { with: (n: number, request: Received) => number | 'hang' };
   close(): Promise<void>;
 }>;
@@ -30,7 +30,8 @@ type Target = Readonly<{
 async function startTarget(): Promise<Target> {
   const received: Received[] = [];
   const answer: Target['answer'] = { with: () => 200 };
-  // No idle connection is closed by this side: a request that meets its end would count as one more attempt.
+  // The target never closes idle connections, because a request that races with the close would count as an extra
+  // attempt.
   const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -75,12 +76,14 @@ const LOCATION = 'projects/demo-project/locations/us-central1';
 type FixtureOptions = Partial<Omit<CloudTasksOptions, 'clock' | 'deadlineClock'>> &
   Readonly<{
     clock?: ManualClock;
-    /** Default: `clock`, so that a test need not wait for a deadline. Undefined: that of the server. */
+    /**
+     * Defaults to `clock`, so tests need not wait for deadlines. An explicit undefined selects the server's default.
+     */
     deadlineClock?: ManualClock | undefined;
   }>;
 
 export async function startFixture(options: FixtureOptions = {}): Promise<Fixture> {
-  // Otherwise the client looks for Google's metadata server first.
+  // Stops the client from searching for Google's metadata server.
   process.env.METADATA_SERVER_DETECTION = 'none';
   const { clock = manualClock(START_MS), deadlineClock, ...others } = options;
   const measured = 'deadlineClock' in options ? deadlineClock : clock;

@@ -1,6 +1,6 @@
 /**
- * Which headers a task keeps, which the service sets, and what it says to the target about an attempt.
- * Nothing that a caller writes can pass for what the service says: the reserved families are removed.
+ * Computes the headers that a task stores and the headers that describe each attempt. Reserved prefixes are removed, so
+ * a caller cannot spoof the service's headers.
  */
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { invalidArgument } from '../edge/status.ts';
@@ -8,16 +8,16 @@ import { invalidArgument } from '../edge/status.ts';
 export type Headers = Readonly<Record<string, string>>;
 export type TargetKind = 'http' | 'appEngine';
 
-/** As recorded from the service. */
+/** The User-Agent values recorded from the real service. */
 const HTTP_AGENT = 'Google-Cloud-Tasks';
 export const APP_ENGINE_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
 
-/** "Google use only" (API reference, headers); the service sets the third family itself. */
+/** The API reference marks the first two prefixes "Google use only". The service sets X-CloudTasks-* itself. */
 const RESERVED = /^x-(?:google|appengine|cloudtasks)-/i;
 
 /**
- * "Ignored or replaced" (API reference): Host and Content-Length are computed. The rest governs a connection that
- * belongs to the service, and would break the framing of the request.
+ * Host and Content-Length are computed ("Ignored or replaced" in the API reference). The other headers control the
+ * service's connection and would break the request's framing.
  */
 const REPLACED = new Set([
   'host',
@@ -36,8 +36,8 @@ const REPLACED = new Set([
 const MAX_HTTP_HEADER_BYTES = 80 * 1024;
 
 /**
- * The headers as a task keeps and shows them, recorded from the service: an HTTP task gets the User-Agent alone (its
- * Content-Type is never made up), an App Engine task with a body also Content-Length and a default Content-Type.
+ * Returns the headers that a task stores, matching recordings of the real service. An HTTP task gains only User-Agent,
+ * never a default Content-Type. An App Engine task with a body also gains Content-Length and a default Content-Type.
  * Throws INVALID_ARGUMENT for a header that cannot be sent.
  */
 export function storedHeaders(kind: TargetKind, given: Headers, bodyBytes: number): Headers {
@@ -75,11 +75,11 @@ export type AttemptFacts = Readonly<{
   retryCount: number;
   executionCount: number;
   scheduleMicros: number;
-  /** Of the attempt before this one; absent at the first. */
+  /** The previous attempt's result, or undefined for the first attempt. */
   previous: Readonly<{ response: number; reason: string }> | undefined;
 }>;
 
-/** What the service adds to the request of one attempt. From the second on it names the previous outcome. */
+/** Returns the headers that the service adds to an attempt. Retries also report the previous outcome. */
 export function attemptHeaders(facts: AttemptFacts): Headers {
   const prefix = facts.kind === 'http' ? 'X-CloudTasks-' : 'X-AppEngine-';
   const { scheduleMicros, previous } = facts;

@@ -1,7 +1,7 @@
 /**
- * Sends one HTTP request and calls back once with the result: a response, a timeout, or no connection. It never
- * throws, never calls back before it returns, and never retries; a reset of a reused connection is a failed attempt like any
- * other, because whether the target has acted on the request cannot be known.
+ * Sends one HTTP request and calls back once with a response, a timeout or a connection failure. It never throws, calls
+ * back synchronously or retries. A reset of a reused connection is a failed attempt, because the target may already
+ * have acted on the request.
  */
 import { request as httpRequest, type ClientRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -22,13 +22,13 @@ type Outgoing = Readonly<{
 
 export type HttpSender = Readonly<{
   send(outgoing: Outgoing, done: (outcome: Outcome) => void): void;
-  /** Aborts what is in flight, whose `done` is then not called, and closes idle connections. */
+  /** Aborts requests in flight without calling their `done`, and closes idle connections. */
   close(): void;
 }>;
 
 /**
- * `clock` measures the deadlines: see CloudTasksOptions.deadlineClock. Unless `remoteTargets` is true, a target that is
- * not on this machine is out of reach.
+ * `clock` measures the deadlines (see `CloudTasksOptions.deadlineClock`). Only targets on this machine are reachable
+ * unless `remoteTargets` is true.
  */
 export function createHttpSender(clock: Clock, remoteTargets = false): HttpSender {
   const agents = sendingAgents(remoteTargets);
@@ -39,7 +39,7 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
     const refused = remoteTargets ? undefined : remoteTarget(target);
     if (refused !== undefined) throw new Error(refused);
     const secure = target.protocol === 'https:';
-    // Set always where a body may be: without it Node would pick the framing by method.
+    // Content-Length is always set if the method allows a body. Otherwise Node would choose the framing by method.
     const length = body.length > 0 || method === 'POST' || method === 'PUT' || method === 'PATCH';
     const all = length ? { ...headers, 'Content-Length': String(body.length) } : headers;
     const options = { method, headers: all, agent: secure ? agents['https:'] : agents['http:'] };

@@ -20,7 +20,7 @@ const received = (count: number): Promise<unknown> =>
   until(() => fixture.target.received.length >= count, `${count} requests`);
 const idle = (): Promise<unknown> => until(() => fixture.tasks.stats().inFlight === 0, 'nothing in flight');
 
-test('B25: sends method, path, query and bytes untouched, for both kinds of target', async () => {
+test('B25: sends the method, path, query and body unchanged to HTTP and App Engine targets', async () => {
   const bodies = [
     Buffer.from([0x1f, 0x8b, 0x08, 0x00]),
     Buffer.from([0xff, 0xfe, 0x00, 0x80, 0x0a, 0x0d]),
@@ -45,14 +45,14 @@ test('B25: sends method, path, query and bytes untouched, for both kinds of targ
   }
 });
 
-test('sends every method', async () => {
+test('dispatches tasks with every HTTP method', async () => {
   const methods = ['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'];
   for (const httpMethod of methods) await create({ httpRequest: { url: fixture.target.url, httpMethod } });
   await received(methods.length);
   assert.deepEqual(fixture.target.received.map(({ method }) => method).sort(), [...methods].sort());
 });
 
-test('removes the headers that only the service may set and replaces those that it computes', async () => {
+test('removes reserved headers and replaces the headers that the service computes', async () => {
   const headers = {
     Authorization: 'Bearer mine',
     'X-Mine': 'kept',
@@ -92,7 +92,7 @@ test('removes the headers that only the service may set and replaces those that 
 
 const isHttp = (headers: object): boolean => 'x-cloudtasks-queuename' in headers;
 
-test('gives the schedule time in seconds with microseconds', async () => {
+test('the TaskETA header has the schedule time in seconds with microsecond precision', async () => {
   const seconds = START_MS / 1000 + 1;
   await create({ appEngineHttpRequest: {}, scheduleTime: { seconds, nanos: 1_234_567 } });
   fixture.clock.advance(2000);
@@ -100,7 +100,7 @@ test('gives the schedule time in seconds with microseconds', async () => {
   assert.equal(fixture.target.received[0]?.headers['x-appengine-tasketa'], `${seconds}.001234`);
 });
 
-test('retries a target that refuses the connection, and delivers when it is there', async () => {
+test('retries after a refused connection and delivers once the target is listening', async () => {
   const server = createServer();
   const port = await freePort();
   const name = await create({ httpRequest: { url: `http://127.0.0.1:${port}/` } });
@@ -120,7 +120,7 @@ test('retries a target that refuses the connection, and delivers when it is ther
   server.close();
 });
 
-test('takes a reset of a reused connection, and a response cut short, as failed attempts', async () => {
+test('counts a reset of a reused connection and a truncated response as failed attempts', async () => {
   const server = createServer();
   const used = new Set<Socket>();
   let afterReset = 0;
@@ -139,7 +139,7 @@ test('takes a reset of a reused connection, and a response cut short, as failed 
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  // On a busy machine a connection may be idle too long to be used for the next task.
+  // Repeats until a connection is reused, because on a busy machine the idle connection may expire first.
   for (let tasks = 1; afterReset === 0; tasks += 1) {
     await create({ httpRequest: { url } });
     await until(() => sockets.requests.length === tasks, 'the next task');
@@ -157,11 +157,11 @@ test('takes a reset of a reused connection, and a response cut short, as failed 
   server.close();
 });
 
-test('closes an idle connection by itself, so that no request meets a target that closes it', async () => {
+test("the sender closes idle connections itself, so that no request races with the target's close", async () => {
   const server = createServer();
   const ends: string[] = [];
   answering(server, (socket) => {
-    // This target never closes it.
+    // This target never closes the connection.
     socket.once('end', () => ends.push('by the sender'));
     socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
   });
@@ -173,7 +173,7 @@ test('closes an idle connection by itself, so that no request meets a target tha
   server.close();
 });
 
-test('retries an App Engine task while its service is not there', async () => {
+test('retries an App Engine task until its service is available', async () => {
   const routings: object[] = [];
   let found: string | undefined;
   const other = await startFixture({
@@ -223,7 +223,7 @@ test('close aborts dispatches in flight and leaves no timer', async () => {
   await other.close();
 });
 
-/** Answers each request that arrives on a plain socket, counted over all connections. */
+/** Calls `answer` for each request on a raw socket. Requests are numbered across all connections. */
 function answering(server: ReturnType<typeof createServer>, answer: (socket: Socket, n: number) => void) {
   const seen = { connections: 0, requests: [] as string[] };
   server.on('connection', (socket) => {

@@ -1,10 +1,11 @@
 /**
- * Cloud Tasks on the loopback interface, for Google's own clients: queues and tasks over gRPC and REST, dispatched to HTTP and
- * App Engine targets with the service's headers, limits, retries and remembered names. Everything is in memory.
+ * An in-memory Cloud Tasks server on the loopback interface, for Google's clients over gRPC and REST. It dispatches to
+ * HTTP and App Engine targets with the real service's headers, limits, retries and name reuse rules.
  *
- * Refused with UNIMPLEMENTED: locations, OAuth tokens, queue logging, alternatives in queue filters.
- * Not modelled: the throttling that the service adds by itself under load or errors (a target's Retry-After is heeded),
- * eventual consistency, and quotas that a project can have raised (queues per region, requests per minute).
+ * These features return UNIMPLEMENTED: locations, OAuth tokens, queue logging and alternatives in queue filters.
+ *
+ * These are not modelled: automatic throttling under load or errors (a target's Retry-After is respected), eventual
+ * consistency, and adjustable quotas (queues per region, requests per minute).
  */
 import { systemClock, type Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
@@ -36,71 +37,77 @@ const HOUR_MS = 3_600_000;
 export type CloudTasksOptions = Readonly<{
   /** Default 0: any free port. */
   port?: number;
-  /** Schedule times, backoffs, rate limits, remembered names. It may be moved. Default: real time. */
+  /** The clock for schedule times, backoffs, rate limits and name reuse. It may be moved. Default: real time. */
   clock?: Clock;
   /**
-   * What the dispatch deadlines of requests on the wire are measured by. Default: real time, and not `clock`. The
-   * target is a process that works in real time: moving `clock` gives it no time to answer, so that a jump of an hour
-   * would end every request that happens to be open, and tasks would run twice for no reason. While `clock` runs in
-   * real time the two pass a deadline together. While it is frozen, or moved, a request to a target that hangs still
-   * ends, so that a test that waits for `inFlight` to be 0 does not wait for ever. A test that wants deadlines to pass
-   * without waiting gives a clock of its own here.
+   * The clock for the dispatch deadlines of requests in flight. Default: real time, not `clock`.
+   *
+   * Targets run in real time, so advancing `clock` by an hour would otherwise abort every open request and run its task
+   * twice. A real-time deadline also ends a hanging request while `clock` is frozen, so `inFlight` eventually reaches
+   * 0. Pass a manual clock to test deadlines without waiting.
    */
   deadlineClock?: Clock;
-  /** Signs the OIDC tokens that tasks ask for. Without it such tasks are refused with UNIMPLEMENTED. */
+  /** Signs the OIDC tokens that tasks request. Without it, such tasks are rejected with UNIMPLEMENTED. */
   identity?: Identity;
-  /** The base URL of an App Engine service. Without it tasks with an App Engine target are refused. */
+  /** Returns the base URL of an App Engine service. Without it, App Engine tasks are rejected. */
   appEngine?: AppEngineLocator;
-  /** What goes wrong on request. */
+  /** The fault injector. */
   faults?: Faults;
-  /** By whose rights all calls are judged: as for Pub/Sub. */
+  /** Returns the caller whose IAM permissions are checked for every call, as in the Pub/Sub server. */
   caller?: CallerNow;
-  /** Tasks also go to addresses that are not this machine's own. Default: false, and such an attempt fails. */
+  /** Allows dispatches to other machines. Default: false, which makes such attempts fail. */
   remoteTargets?: boolean;
   /** Receives a line for each failed attempt and each task that is deleted without success. */
   log?: (line: string) => void;
   /**
-   * Largest task in bytes of its stored protobuf. Default 1,048,569, measured on the service by a published probe of
-   * August 2026 for both kinds of target; the API reference says 100 KB, other pages 1 MB, so it is a setting.
+   * The maximum size of a task's stored protobuf, in bytes. Default: 1,048,569, which a published probe measured on the
+   * real service for both target types in August 2026. It is configurable because the API reference says 100 KB and
+   * other pages say 1 MB.
    */
   maxTaskBytes?: number;
   /**
-   * How long the name of a task that is done or deleted cannot be used again: 0 to 24 hours, in milliseconds.
-   * Default: one hour. Cloud Tasks can take up to 24 hours to release a name.
+   * How long the name of a completed or deleted task cannot be reused, in milliseconds from 0 to 24 hours. Default: one
+   * hour. Cloud Tasks can take up to 24 hours to release a name.
    */
   rememberTaskNamesForMs?: number;
-  /** The same for a deleted queue. Default 7 days (API reference, DeleteQueue). */
+  /**
+   * How long the name of a deleted queue cannot be reused, in milliseconds. Default: 7 days (API reference,
+   * DeleteQueue).
+   */
   rememberQueueNamesForMs?: number;
 }>;
 
 export type RunningCloudTasks = RunningServer &
   Readonly<{
     /**
-     * Over all queues that exist; `inFlight` counts the requests on the wire of deleted ones too. Nothing happens until
-     * the clock reaches `nextDueMs` when `inFlight` is 0, and nothing at all any more when that is undefined as well.
+     * Returns totals for all existing queues. `inFlight` also includes requests of deleted queues. If `inFlight` is 0,
+     * the server is idle until the clock reaches `nextDueMs`, or indefinitely if that is undefined.
      */
     stats(): CloudTasksStats;
     look: TasksLook;
-    /** `stats().inFlight` alone, for callers that ask at every turn of the event loop. */
+    /** A cheap version of `stats().inFlight`, for callers that poll on every event loop turn. */
     inFlight(): number;
     /** @deprecated Use `inFlight`. */
     underWay(): number;
-    /** Everything that it holds as plain JSON data; the form is described in saved.ts. */
+    /** Returns the server's state as plain JSON data. The format is described in saved.ts. */
     save(): object;
-    /** The same for writing it in pieces: its long lists are iterators over what it holds at this moment. */
+    /** Like `save`, but for streaming: long lists are iterators over the current state. */
     capture(): object;
     /**
-     * Replaces everything that it holds, at once; `{}` is an empty server. Dispatches in flight are dropped. Throws an
-     * error of one line that names the place, and then nothing has changed.
+     * Replaces the whole state atomically and drops dispatches in flight. `{}` is an empty server. Invalid input
+     * changes nothing and throws a one-line error that gives its location.
      */
     load(saved: unknown): void;
-    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    /**
+     * An incremental `load`. The generator builds the state in steps, throws like `load`, and returns a function that
+     * installs the state.
+     */
     prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
 /**
- * Throws a RangeError for an option out of its range, and an error that names the port when it is taken.
- * `close` stops all timers, aborts dispatches in flight and resolves when the port is free.
+ * Starts a local Cloud Tasks server. Throws a RangeError if an option is out of range, and an error that names the port
+ * if it is in use. `close` stops all timers, aborts dispatches in flight and resolves when the port is free.
  *
  * @example
  * ```ts

@@ -1,4 +1,4 @@
-/** What the queues hold, for a person who looks at them: changes nothing, and counts as no call of a client. */
+/** A read-only view of the queues and tasks for Desk. Reading it does not count as a client call. */
 import { firstOf } from '../first-of.ts';
 import type { Queue } from './queue.ts';
 import type { QueueStats } from './queue-stats.ts';
@@ -15,7 +15,7 @@ export type TaskLook = Readonly<{
   /** The full name. */
   name: string;
   queue: string;
-  /** When it is called next, milliseconds since the epoch. */
+  /** The next dispatch time, in milliseconds since the epoch. */
   dueMs: number;
   createdMs: number;
   method: string;
@@ -24,13 +24,13 @@ export type TaskLook = Readonly<{
   body: Buffer;
   dispatches: number;
   isInFlight: boolean;
-  /** What the last attempt ended with; absent before its end, and after a success. */
+  /** The status of the last attempt. It is absent while the attempt is running and after a success. */
   lastStatus?: Readonly<{ code: number; message: string }>;
 }>;
 
 export type TasksLook = Readonly<{
   queues(): readonly QueueLook[];
-  /** Of all queues, those that are due first come first, at most `limit`. */
+  /** Returns up to `limit` tasks from all queues, earliest due time first. */
   tasks(limit: number): readonly TaskLook[];
 }>;
 

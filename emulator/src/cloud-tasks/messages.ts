@@ -1,6 +1,6 @@
 /**
- * The messages of google.cloud.tasks.v2 as the deserializer hands them over, as far as they are read here,
- * and the conversions of their times. Absent messages are null or undefined; 64-bit numbers are strings.
+ * The deserialized google.cloud.tasks.v2 messages (only the fields in use), and time conversions. Absent messages are
+ * null or undefined, and 64-bit integers are strings.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Duration, Timestamp } from '../edge/json-times.ts';
@@ -76,7 +76,7 @@ export type ListTasksRequest = Readonly<{
 const MIN_SECONDS = -62_135_596_800;
 const MAX_SECONDS = 253_402_300_799;
 
-/** Whole seconds and nanoseconds since the epoch. Throws INVALID_ARGUMENT outside the range of the type. */
+/** Returns seconds and nanoseconds since the epoch. Throws INVALID_ARGUMENT if the timestamp is out of range. */
 export function checkedTimestamp(time: Timestamp, field: string): { seconds: number; nanos: number } {
   const seconds = Number(time.seconds);
   const inRange = seconds >= MIN_SECONDS && seconds <= MAX_SECONDS && time.nanos >= 0 && time.nanos < 1e9;
@@ -86,7 +86,9 @@ export function checkedTimestamp(time: Timestamp, field: string): { seconds: num
   );
 }
 
-/** Milliseconds, with a fraction below one. Throws INVALID_ARGUMENT when negative or malformed. */
+/**
+ * Returns the duration in milliseconds, possibly fractional. Throws INVALID_ARGUMENT if it is negative or malformed.
+ */
 export function checkedDuration(duration: Duration, field: string): number {
   const seconds = Number(duration.seconds);
   const valid = seconds >= 0 && seconds <= 315_576_000_000 && duration.nanos >= 0 && duration.nanos < 1e9;

@@ -26,7 +26,10 @@ const received = (count: number): Promise<unknown> =>
 const settled = (): Promise<unknown> =>
   until(() => fixture.tasks.stats().inFlight === 0, 'nothing in flight');
 
-/** What a runner does: waits for what is in flight, moves to the next time at which something is due, until nothing is left. */
+/**
+ * Repeatedly waits for requests in flight and advances the clock to the next due time, until no task is left. Returns
+ * the number of advances.
+ */
 async function runUntilIdle(): Promise<number> {
   for (let steps = 0; steps < 1000; steps += 1) {
     await settled();
@@ -38,7 +41,7 @@ async function runUntilIdle(): Promise<number> {
   throw new Error('not idle after 1000 steps');
 }
 
-test('a clock that is moved does not end a request on the wire', async () => {
+test('advancing the clock does not abort a request in flight', async () => {
   await openQueue();
   fixture.target.answer.with = () => 'hang';
   await create({ dispatchDeadline: { seconds: 15 } });
@@ -52,7 +55,7 @@ test('a clock that is moved does not end a request on the wire', async () => {
   assert.equal(fixture.target.received.length, 1);
 });
 
-test('a request that hangs ends at its deadline while the clock is frozen, and is tried again by the clock', async () => {
+test('a hanging request times out on the deadline clock, and its retry follows the main clock', async () => {
   await openQueue();
   fixture.target.answer.with = (n) => (n === 0 ? 'hang' : 200);
   await create({ dispatchDeadline: { seconds: 15 } });
@@ -68,7 +71,7 @@ test('a request that hangs ends at its deadline while the clock is frozen, and i
   assert.equal(fixture.target.received[1]?.headers['x-cloudtasks-taskpreviousresponse'], '504');
 });
 
-test('deadlines are in real time unless said otherwise', async () => {
+test('dispatch deadlines use real time by default', async () => {
   const { queue, parent } = fixture;
   const other = await startFixture({ deadlineClock: undefined });
   try {
@@ -86,7 +89,7 @@ test('deadlines are in real time unless said otherwise', async () => {
   }
 });
 
-test('a queue limited to 1 per second sends 100 tasks in 90 seconds of the clock, without waiting for them', async () => {
+test('at one dispatch per second, 100 tasks take 90 seconds of clock time and no real waiting', async () => {
   await openQueue({ rateLimits: { maxDispatchesPerSecond: 1 } });
   const order: number[] = [];
   const at: number[] = [];
@@ -110,7 +113,7 @@ test('a queue limited to 1 per second sends 100 tasks in 90 seconds of the clock
   assert.ok(turns < 5_000, `${turns} turns`);
 });
 
-test('tasks of several queues fire in the order of their times', async () => {
+test('tasks in several queues are dispatched in schedule order', async () => {
   const queues = ['a', 'b', 'c'].map((id) => `${fixture.parent}/queues/${id}`);
   for (const queue of queues) await openQueue({}, queue);
   const expected: string[] = [];
@@ -127,7 +130,7 @@ test('tasks of several queues fire in the order of their times', async () => {
   );
 });
 
-test('a chain of retries runs to its end, and then nothing is due', async () => {
+test('nothing is due after a task has used all of its attempts', async () => {
   await openQueue({ retryConfig: { maxAttempts: 5, minBackoff: { seconds: 3600 } } });
   fixture.target.answer.with = () => 503;
   await create({ scheduleTime: { seconds: START_MS / 1000 + 29 * 86_400 } });
@@ -139,7 +142,7 @@ test('a chain of retries runs to its end, and then nothing is due', async () => 
   );
 });
 
-test('a request of a queue that was deleted is in flight until it has ended', async () => {
+test("a deleted queue's request counts as in flight until it ends", async () => {
   await openQueue();
   fixture.target.answer.with = () => 'hang';
   await create();
@@ -151,7 +154,7 @@ test('a request of a queue that was deleted is in flight until it has ended', as
   assert.equal(fixture.tasks.stats().nextDueMs, undefined);
 });
 
-test('nothing is due in a paused queue, nor while the next dispatch waits for one in flight', async () => {
+test('nextDueMs is undefined while a queue is paused or waits for a free dispatch slot', async () => {
   await openQueue({ rateLimits: { maxConcurrentDispatches: 1 } });
   fixture.target.answer.with = () => 'hang';
   await create();

@@ -1,9 +1,7 @@
-/**
- * Resource names of Cloud Tasks: what is legal. The rest is refused in the service's words (words.ts).
- */
+/** Validates Cloud Tasks resource names, and rejects invalid ones with the real service's error messages. */
 import { badName, badParent, badTaskId } from './words.ts';
 
-/** Letters, digits and lengths as the API reference of Queue.name and Task.name gives them. */
+/** The allowed characters and lengths come from the API reference for Queue.name and Task.name. */
 const LOCATION = String.raw`projects/[A-Za-z0-9:.-]+/locations/[A-Za-z0-9-]+`;
 const LOCATION_NAME = new RegExp(`^${LOCATION}$`);
 const QUEUE_NAME = new RegExp(`^${LOCATION}/queues/[A-Za-z0-9-]{1,100}$`);
@@ -19,9 +17,9 @@ export function checkQueueName(name: string): void {
   throw badName('queue');
 }
 
-/** Splits a task's name. Throws INVALID_ARGUMENT when it is not one. */
+/** Splits a task name into its queue and ID. Throws INVALID_ARGUMENT if the name is invalid. */
 export function parseTaskName(name: string): { queue: string; id: string } {
-  // By its place, not by its text: a queue may be called "tasks".
+  // Splits by position, because a queue may itself be named "tasks".
   const [, queue = '', id = ''] = /^((?:[^/]+\/){5}[^/]+)\/tasks\/(.*)$/s.exec(name) ?? [];
   if (!QUEUE_NAME.test(queue)) {
     throw badName('task');
@@ -32,5 +30,5 @@ export function parseTaskName(name: string): { queue: string; id: string } {
 
 export const lastSegment = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 
-/** The project of any legal name. */
+/** Returns the project ID of a valid resource name. */
 export const projectOf = (name: string): string => name.split('/')[1] ?? '';

@@ -37,7 +37,7 @@ const authorization = (n: number): string => {
 const received = (count: number): Promise<unknown> =>
   until(() => fixture.target.received.length >= from + count, `${count} requests`);
 
-/** The claims of a token whose signature the public key confirms. */
+/** Verifies the token's signature and returns its claims. */
 function claimsOf(header: string): Record<string, unknown> {
   const [, header64 = '', payload = '', signature = ''] =
     /^Bearer ([^.]+)\.([^.]+)\.([^.]+)$/.exec(header) ?? [];
@@ -66,7 +66,7 @@ test('sends a token for the service account, with the URL of the task as its aud
   assert.equal(claims['iss'], 'https://accounts.google.com');
 });
 
-test('sends the audience that was asked for, in place of an Authorization of the caller', async () => {
+test("sends a token for the requested audience, replacing the caller's Authorization header", async () => {
   const audience = 'https://service.example';
   const headers = { aUTHORIZATION: 'Bearer mine', 'X-Mine': 'kept' };
   await create({ headers, oidcToken: { serviceAccountEmail: EMAIL, audience } });
@@ -77,12 +77,12 @@ test('sends the audience that was asked for, in place of an Authorization of the
   assert.equal(sent?.['x-mine'], 'kept');
 });
 
-test('signs anew for every attempt, so that a retry of days later is not refused as expired', async () => {
+test('signs a new token for every attempt, so that a late retry has an unexpired token', async () => {
   fixture.target.answer.with = (n) => (n === from ? 503 : 200);
   await create({ oidcToken: { serviceAccountEmail: EMAIL } });
   await received(1);
   await until(() => fixture.tasks.stats().inFlight === 0, 'failed');
-  // A day later it is due, and goes out when the queue is resumed.
+  // The retry is dispatched a day later, when the queue is resumed.
   await fixture.client.pauseQueue({ name: fixture.queue });
   fixture.clock.advance(DAY_MS);
   await fixture.client.resumeQueue({ name: fixture.queue });
@@ -92,7 +92,7 @@ test('signs anew for every attempt, so that a retry of days later is not refused
   assert.equal(second?.['iat'], (START_MS + DAY_MS) / 1000);
 });
 
-test('sends no token where none is asked for', async () => {
+test('sends no token if the task does not request one', async () => {
   await create({ headers: { Authorization: 'Bearer mine' } });
   await received(1);
   assert.equal(authorization(0), 'Bearer mine');
@@ -101,7 +101,7 @@ test('sends no token where none is asked for', async () => {
   assert.equal(authorization(1), '');
 });
 
-test('refuses an e-mail address that is missing or not that of a service account', async () => {
+test('rejects an oidcToken whose email is missing or is not a service account', async () => {
   const refused = (text: RegExp) => (error: Error & { code?: number }) => {
     assert.equal(error.code, status.INVALID_ARGUMENT, error.message);
     assert.match(error.message, text);
@@ -136,7 +136,7 @@ test('accepts the addresses of every kind of service account', async () => {
   await fixture.client.resumeQueue({ name: fixture.queue });
 });
 
-test('refuses OAuth tokens, with and without an identity', async () => {
+test('rejects OAuth tokens with UNIMPLEMENTED, even if an identity is configured', async () => {
   await assert.rejects(create({ oauthToken: { serviceAccountEmail: EMAIL } }), {
     code: status.UNIMPLEMENTED,
   });

@@ -1,6 +1,6 @@
 /**
- * The OIDC token of an HTTP task: what the request may ask for, and the header that an attempt carries. Every attempt
- * gets a token of its own, so that none has expired by the time a retry is made.
+ * Validates an HTTP task's OIDC settings and adds the token to each attempt. Every attempt gets a new token, so a retry
+ * never carries an expired one.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { Identity } from '../identity.ts';
@@ -8,17 +8,17 @@ import type { Headers } from './headers.ts';
 
 export type OidcToken = Readonly<{
   serviceAccountEmail: string;
-  /** Empty: the URL of the task. */
+  /** If empty, the audience is the task's URL. */
   audience: string;
 }>;
 
 /**
- * Every service account's address ends in gserviceaccount.com: those a user makes, App Engine's and Compute Engine's
- * (https://cloud.google.com/iam/docs/service-account-types). The server signs for no other address.
+ * Every service account address ends in gserviceaccount.com, including the App Engine and Compute Engine defaults
+ * (https://cloud.google.com/iam/docs/service-account-types). The server signs tokens only for such addresses.
  */
 const SERVICE_ACCOUNT = /^[a-z0-9][a-z0-9.:-]*@(?:[a-z0-9-]+\.)+gserviceaccount\.com$/;
 
-/** Throws INVALID_ARGUMENT when the address is missing or not that of a service account. */
+/** Throws INVALID_ARGUMENT if the address is missing or is not a service account. */
 export function checkedOidcToken({ serviceAccountEmail, audience }: OidcToken): OidcToken {
   if (SERVICE_ACCOUNT.test(serviceAccountEmail)) return { serviceAccountEmail, audience };
   throw invalidArgument(
@@ -29,8 +29,9 @@ export function checkedOidcToken({ serviceAccountEmail, audience }: OidcToken): 
 }
 
 /**
- * The headers with the token in place of any Authorization of the caller's: "all Authorization headers … will be
- * overridden", and "if not specified, the URI specified in target will be used" as the audience (API reference).
+ * Returns the headers with the token replacing the caller's Authorization header. The API reference says "all
+ * Authorization headers … will be overridden" and, of the audience, "if not specified, the URI specified in target will
+ * be used".
  */
 export function withToken(headers: Headers, oidc: OidcToken, url: string, identity: Identity): Headers {
   const token = identity.token({ audience: oidc.audience || url, email: oidc.serviceAccountEmail });

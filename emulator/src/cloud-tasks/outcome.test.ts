@@ -6,13 +6,13 @@ const NOW = Date.parse('2027-01-01T00:00:00Z');
 const after = (status: number, retryAfter?: string): number | undefined =>
   retryAfterMs('http', { kind: 'response', status, retryAfter }, NOW);
 
-test('reads Retry-After of 429 and 503, in seconds and as a date', () => {
+test('retryAfterMs reads Retry-After on 429 and 503, as seconds or as a date', () => {
   assert.equal(after(429, '120'), NOW + 120_000);
   assert.equal(after(503, '0'), NOW);
   assert.equal(after(503, 'Fri, 01 Jan 2027 00:05:00 GMT'), NOW + 300_000);
 });
 
-test('passes over what is neither, other statuses, other targets, and attempts without an answer', () => {
+test('retryAfterMs ignores invalid values, other statuses, App Engine targets and timeouts', () => {
   for (const nonsense of [undefined, '', 'soon', '1.5 h']) assert.equal(after(503, nonsense), undefined);
   assert.equal(after(500, '120'), undefined);
   assert.equal(

@@ -1,5 +1,5 @@
 /**
- * What the outcome of an attempt means for the task: the counters and reasons as recorded from the service. Pure.
+ * Pure functions that map an attempt's outcome to counters and retry reasons, matching recordings of the real service.
  */
 import { status } from '@grpc/grpc-js';
 import type { TargetKind } from './headers.ts';
@@ -8,7 +8,7 @@ export type Outcome =
   | Readonly<{
       kind: 'response';
       status: number;
-      /** The header of this name. */
+      /** The Retry-After response header. */
       retryAfter?: string | undefined;
     }>
   | Readonly<{ kind: 'timeout' }>
@@ -18,14 +18,17 @@ export type Outcome =
 export const isSuccess = (outcome: Outcome): boolean =>
   outcome.kind === 'response' && outcome.status >= 200 && outcome.status <= 299;
 
-/** Whether the attempt counts in ExecutionCount. HTTP targets: a 5xx does not. App Engine: every answer does. */
+/**
+ * Whether the attempt counts toward ExecutionCount. Every App Engine response counts, but an HTTP target's 5xx does
+ * not.
+ */
 export function countsAsExecution(kind: TargetKind, outcome: Outcome): boolean {
   return outcome.kind === 'response' && (kind === 'appEngine' || outcome.status < 500);
 }
 
 /**
- * The PreviousResponse and RetryReason of the next attempt. A timeout is recorded; for a target that cannot be reached
- * no recording is known: App Engine is taken like its timeout, HTTP as 503, the code of UNAVAILABLE.
+ * Returns the next attempt's PreviousResponse and RetryReason. The timeout values were recorded from the real service.
+ * No recording exists for an unreachable target, so App Engine uses its timeout values and HTTP uses 503 (UNAVAILABLE).
  */
 export function previousOf(kind: TargetKind, outcome: Outcome): { response: number; reason: string } {
   if (outcome.kind === 'response') {
@@ -36,9 +39,11 @@ export function previousOf(kind: TargetKind, outcome: Outcome): { response: numb
 }
 
 /**
- * Until when the target wants to be left alone, in milliseconds since the epoch; undefined when it says nothing of it.
+ * Returns the earliest retry time that the target requested, in milliseconds since the epoch, or undefined. The header
+ * holds seconds or an HTTP date (RFC 9110, 10.2.3).
+ *
  * "If the worker returns 429 or 503 … the retry specified in the Retry-After HTTP response header is considered" (API
- * reference, HttpRequest). An App Engine target has no such say there. Seconds or an HTTP date (RFC 9110, 10.2.3).
+ * reference, HttpRequest). The reference has no such rule for App Engine targets.
  */
 export function retryAfterMs(kind: TargetKind, outcome: Outcome, now: number): number | undefined {
   if (kind !== 'http' || outcome.kind !== 'response') return undefined;
@@ -48,7 +53,7 @@ export function retryAfterMs(kind: TargetKind, outcome: Outcome, now: number): n
   return Number.isNaN(at) ? undefined : at;
 }
 
-/** HTTP statuses that google.rpc.Code names; any other failure is UNKNOWN. */
+/** The HTTP statuses that have a google.rpc.Code. Any other failure maps to UNKNOWN. */
 const CODE_OF_STATUS: Readonly<Record<number, number>> = {
   400: status.INVALID_ARGUMENT,
   401: status.UNAUTHENTICATED,
@@ -63,7 +68,7 @@ const CODE_OF_STATUS: Readonly<Record<number, number>> = {
   504: status.DEADLINE_EXCEEDED,
 };
 
-/** The google.rpc.Status of Attempt.response_status. */
+/** Returns the google.rpc.Status for Attempt.response_status. */
 export function statusOf(outcome: Outcome): { code: number; message: string } {
   if (outcome.kind === 'timeout') {
     return { code: status.DEADLINE_EXCEEDED, message: 'no response before the dispatch deadline' };

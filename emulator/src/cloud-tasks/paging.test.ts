@@ -13,20 +13,20 @@ const refused = (text: RegExp) => (error: Error & { code?: number }) => {
   return true;
 };
 
-test('a token leads to what comes after the last item shown, for two hours', () => {
+test('a page token continues after the previous page and expires after two hours', () => {
   const { items, nextPageToken } = page('', 0);
   assert.deepEqual(items, ['a', 'b']);
   assert.deepEqual(page(nextPageToken, 2 * HOUR_MS).items, ['c', 'd']);
   assert.throws(() => page(nextPageToken, 2 * HOUR_MS + 1), refused(/older than two hours/));
 });
 
-test('a token is for the filter that it was made for', () => {
+test('a page token is rejected if the filter changes', () => {
   const { nextPageToken } = page('', 0, 'state: PAUSED');
   assert.deepEqual(page(nextPageToken, 0, 'state: PAUSED').items, ['c', 'd']);
   assert.throws(() => page(nextPageToken, 0), refused(/filter/));
 });
 
-test('refuses tokens that are none, and those of a list of another kind', () => {
+test('rejects a malformed page token and a token from another kind of list', () => {
   const other = pageOf([1, 2, 3], (item) => item, { pageSize: 1, pageToken: '' }, LIMITS, 0);
   for (const token of ['nonsense', Buffer.from('["a"]').toString('base64url'), other.nextPageToken]) {
     assert.throws(() => page(token, 0), refused(/page token/));

@@ -1,6 +1,6 @@
 /**
- * Pages of a list. A page token holds the key of the last item shown, so that items which come or go between two pages
- * neither hide nor repeat others, and when and for which filter it was made.
+ * Paginates lists. A page token holds the key of the last returned item, so insertions and deletions between pages do
+ * not skip or repeat items. It also holds its creation time and filter.
  */
 import { invalidArgument, type StatusError } from '../edge/status.ts';
 
@@ -12,8 +12,9 @@ export type PageRequest = Readonly<{ pageSize: number; pageToken: string; filter
 const TOKEN_LIFE_MS = 2 * 3_600_000;
 
 /**
- * `items` must come in rising order of `keyOf`, and be filtered already; `now` is in milliseconds. A size of 0, or one above `maxSize`, means `maxSize`. A page also ends
- * before its items' `bytesOf` together exceed `maxBytes`, but holds at least one.
+ * `items` must be filtered and sorted by ascending `keyOf`, and `now` is in milliseconds. A page size of 0 or above
+ * `maxSize` means `maxSize`. A page also ends before its total `bytesOf` exceeds `maxBytes`, but it always holds at
+ * least one item.
  */
 export function pageOf<T>(
   items: Iterable<T>,

@@ -7,7 +7,7 @@ import type { IamPorts } from '../iam/methods.ts';
 const queues = (verb: string, path = 'name') => [need(`cloudtasks.queues.${verb}`, path)];
 const tasks = (verb: string, path = 'name') => [need(`cloudtasks.tasks.${verb}`, path)];
 
-/** By the names of the methods in camel case. A task's permissions are those of its queue. */
+/** Keyed by method name in camel case. Task permissions are checked on the task's queue. */
 const NEEDS: Needs = {
   getQueue: queues('get'),
   updateQueue: queues('update', 'queue.name'),
@@ -22,10 +22,10 @@ const NEEDS: Needs = {
   runTask: tasks('run'),
 };
 
-/** The queue of a task. */
+/** Returns the queue name, because a task has no policy of its own. */
 const policyOwner = (name: string): string => name.replace(/\/tasks\/[^/]*$/, '');
 
-/** In the words of the service: https://github.com/googleapis/repo-automation-bots/issues/5598 */
+/** Uses the real service's error message: https://github.com/googleapis/repo-automation-bots/issues/5598 */
 const lacksPermission = (permission: string, resource: string): StatusError =>
   new StatusError(
     status.PERMISSION_DENIED,
@@ -34,7 +34,7 @@ const lacksPermission = (permission: string, resource: string): StatusError =>
 
 type Method = (request: never) => object;
 
-/** The methods, each refused with PERMISSION_DENIED where the caller has no right to it. */
+/** Wraps each method so that it throws PERMISSION_DENIED if the caller lacks the permission. */
 export function checkedMethods<M extends Readonly<Record<string, Method>>>(iam: IamPorts, methods: M): M {
   const check = checkCalls({ ...iam, needs: NEEDS, owner: policyOwner, refusal: lacksPermission });
   const checked = Object.entries(methods).map(([name, method]) => [
