@@ -1,9 +1,9 @@
 /**
- * Plays one schedule of workers that make recurring jobs, on virtual time, and says which invariants it broke.
+ * Runs one schedule of workers that create recurring jobs in virtual time, and returns the violated invariants.
  *
- * Two processes share one store and look every 30 s. Each is paused, dies at any request and is replaced, now or minutes
- * later; requests are lost, late or repeated, and wall clocks are wrong. The two may have different expressions under one
- * name, as in a deployment. After a while nothing fails any more.
+ * Two processes share one store and poll every 30 s. A process can be paused, or crash at any request and be replaced
+ * immediately or minutes later. Requests can be lost, late or repeated, and wall clocks are skewed. The processes may
+ * use different cron expressions under one name, as they do during a deployment. The faults eventually stop.
  */
 import fc from 'fast-check';
 import { type Clock, sleep } from '#shared/core/clock.ts';
@@ -45,11 +45,11 @@ export type Invariant =
 
 type Store = JobStore<MemoryJobTransaction>;
 
-/** What a mutant changes. */
+/** The behavior that a mutant replaces. */
 export type Way = Readonly<{
   rules?: Partial<RecurrenceRules>;
   mayDecide?: StoreRules['mayDecide'];
-  /** The store as a process sees it. */
+  /** Wraps the store for one process. */
   store?: (store: Store, process: Readonly<{ clock: Clock; table: JobTable }>) => Store;
 }>;
 
@@ -57,23 +57,23 @@ export const asBuilt: Way = {};
 
 export type Schedule = Readonly<{
   missed: 'skip' | 'one' | 'all';
-  /** The second process has another expression. */
+  /** Whether the second process uses a different cron expression. */
   isMixed: boolean;
   faults: readonly (NetworkFault | undefined)[];
-  /** The so many-th commit of jobs is on its way for so long. */
+  /** Delays commit number `hit` by `milliseconds`. */
   stalls: readonly Readonly<{ hit: number; milliseconds: number }>[];
   pauses: readonly Readonly<{ at: number; slot: number; milliseconds: number }>[];
   deaths: readonly Death<Site>[];
-  /** How long a slot stays empty. */
+  /** The delay before a crashed process is replaced. */
   restartMs: number;
-  /** How wrong the wall clock of each process is. */
+  /** The wall clock skew of each process. */
   skews: readonly [number, number];
 }>;
 
 const FAULTS_END_MS = 1_800_000;
 const QUIET_MS = 900_000;
 const LOOK_MS = 30_000;
-/** From here on each process is there and looks in time. */
+/** After this time, every process is running and polls on time. */
 const CALM_MS = FAULTS_END_MS + 600_000;
 
 export const schedules: fc.Arbitrary<Schedule> = fc.record({
@@ -112,7 +112,7 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
   skews: fc.tuple(fc.integer({ min: -90_000, max: 90_000 }), fc.integer({ min: -90_000, max: 90_000 })),
 });
 
-/** Each sixth minute is a due time of both. */
+/** Both expressions are due every sixth minute. */
 const CRONS = ['*/2 * * * *', '*/3 * * * *'] as const;
 
 export async function play(
@@ -143,7 +143,7 @@ export async function play(
     return one;
   };
   const known = [0, 1].map(recurrenceOf);
-  // Both begin now.
+  // Registers both recurrences at the start time.
   await memoryJobs({ clock, table }).recurrences(known.map(({ id }) => id));
 
   const slots = supervise(2, (slot, replace) => {
@@ -201,12 +201,12 @@ function violations(
     const at = Number(payload);
     if (made.has(at)) say('a due time is one job', at);
     if (createdMs < at) say('none is made before its time', at);
-    // Two expressions are two orders.
+    // Due times of different expressions have no common order.
     if (!isMixed && at < lastMs) say('due times are made in order', at);
     made.add(at);
     lastMs = at;
   }
-  // What was missed while faults were on is made by one policy alone; what comes after it is made by each.
+  // Only the `all` policy creates jobs that were missed during the faults. Every policy must create the later jobs.
   const fromMs = startMs + (missed === 'all' ? 0 : CALM_MS);
   const toMs = startMs + FAULTS_END_MS + QUIET_MS - 2 * LOOK_MS;
   for (const { dueTimes } of known) {

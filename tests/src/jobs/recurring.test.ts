@@ -6,17 +6,18 @@ import { search } from '../engine/search.ts';
 import { mutants } from './recurring-mutants.ts';
 import { asBuilt, play, schedules, sites } from './recurring-play.ts';
 
-/** `npm run test:deep` takes 3,000, with which each request must be died at. */
+/** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-// Before the first test, from which on node:test follows every promise, and without the traces of planted faults.
+// For speed, the search runs without stack traces and before the first test, after which node:test tracks every
+// promise.
 Error.stackTraceLimit = 0;
 const runs = { seed: SEED, numRuns: SCHEDULES };
 const { failure, deaths } = await search(schedules, (one, died) => play(asBuilt, one, died), runs);
 
-test(`T33: ${SCHEDULES} random schedules of workers that die make one job for each due time`, (t) => {
+test(`T33: crashing workers create one job for each due time in ${SCHEDULES} random schedules`, (t) => {
   assert.equal(failure, undefined, failure);
   const counts = sites.map((site) => [site, deaths[site] ?? 0] as const);
   diedEverywhere(t, counts, SCHEDULES >= DEEP);

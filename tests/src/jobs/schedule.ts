@@ -1,6 +1,4 @@
-/**
- * What may happen to a few jobs and the processes that enqueue and work them: random, and replayable from a seed.
- */
+/** Random schedules of jobs and of faults in the processes that enqueue and run them. A seed reproduces a schedule. */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
@@ -21,21 +19,21 @@ const REQUESTS = [
 export type Request = (typeof REQUESTS)[number];
 export type Site = Named<Request>;
 
-/** Every await on the store waits for one of these. */
+/** The crash points before and after each kind of store request. */
 export const sites: readonly Site[] = placesOf(REQUESTS);
 
 export type Kind =
-  /** Writes its effect in the transaction of its end. */
+  /** Writes its effect in the transaction that completes the job. */
   | 'effect'
   /** Has no transaction, and enqueues nothing. */
   | 'plain'
-  /** Enqueues another job with its end. */
+  /** Enqueues another job when it completes. */
   | 'chain'
   /** Fails in its first two runs. */
   | 'failing'
-  /** Ends its process. */
+  /** Crashes its process. */
   | 'poison'
-  /** Hears no abort, and never ends. */
+  /** Ignores the abort signal and never finishes. */
   | 'deaf';
 
 export const KINDS: readonly Kind[] = ['effect', 'plain', 'chain', 'failing', 'poison', 'deaf'];
@@ -44,11 +42,11 @@ export type PlannedJob = Readonly<{
   at: number;
   seat: number;
   kind: Kind;
-  /** 3 is none. */
+  /** The number of the job's key. 3 means that the job has no key. */
   key: number;
   workMs: number;
   maxAttempts: number;
-  /** How long after its enqueue an operator cancels it. */
+  /** The delay between the enqueue and an operator's cancellation. */
   cancelMs: number | undefined;
 }>;
 
@@ -63,12 +61,12 @@ export type Schedule = Readonly<{
   interruptions?: Interruptions;
   jobs: readonly PlannedJob[];
   faults: readonly (NetworkFault | undefined)[];
-  /** The store is away, and starts again after it. */
+  /** A period in which the store is down. The store restarts afterwards. */
   outage: Readonly<{ at: number; milliseconds: number }> | undefined;
   pauses: readonly Readonly<{ at: number; seat: number; milliseconds: number }>[];
-  /** The process that passes the place as the `hit`-th dies there. */
+  /** The planned process crashes. */
   deaths: readonly Death<Site>[];
-  /** How wrong the wall clock of each process is. */
+  /** The wall clock skew of each process. */
   skews: readonly [number, number, number];
 }>;
 
@@ -79,7 +77,7 @@ const lossy = drawnFaults(
   [{ kind: 'refused' }, { kind: 'reply lost' }, { kind: 'reply lost' }],
   'delayed',
 );
-/** Replies that are slow, or lost, and nothing else. */
+/** Faults that only affect replies, which are lost or slow. */
 const deaf = fc.oneof(
   { weight: 9, arbitrary: fc.constant(undefined) },
   { weight: 1, arbitrary: fc.constant<NetworkFault>({ kind: 'reply lost' }) },
@@ -155,7 +153,7 @@ export const directedSchedules: Schedule[] = [
     jobs: plainJobs(12, 9_000, 25_000),
     faults: [{ kind: 'none', afterMs: 27_000 }, ...Array.from({ length: 6 }, () => undefined)],
   },
-  // The processes are paused while the reply to a claim is on its way.
+  // The processes are paused while the reply to a claim is in flight.
   {
     ...calm,
     jobs: plainJobs(12, 1_000, 0),

@@ -4,14 +4,16 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 
-/** A deep search demands deaths at each request. `npm run test:deep` takes 10,000, or `TEST_PROGRAMS`. */
+/**
+ * From this many schedules on, every request must have crashes. `npm run test:deep` runs 10,000, or `TEST_PROGRAMS`.
+ */
 const DEEP = 3_000;
 const ASKED = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SCHEDULES = ASKED < DEEP ? ASKED : Number(process.env['TEST_PROGRAMS'] ?? Math.max(ASKED, 10_000));
 /** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-test(`${SCHEDULES} random schedules with a death at every request break no invariant of jobs`, async (t) => {
+test(`the job invariants hold in ${SCHEDULES} random schedules with crashes at every request`, async (t) => {
   const { failure, deaths } = await prove({ seed: SEED, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = sites.map((site) => [site, deaths[site] ?? 0] as const);

@@ -1,4 +1,4 @@
-/** Rules of a worker whose process stalls, or whose clock is wrong. */
+/** Tests a job worker whose process stalls or whose clock is skewed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Clock } from '#shared/core/clock.ts';
@@ -18,7 +18,7 @@ type Handle = (job: Job, context: JobContext<MemoryJobTransaction>) => Promise<J
 type Parts = Readonly<{
   handle: Handle;
   faults?: Readonly<Record<string, Fault>>;
-  /** How wrong the wall clock of the process is. */
+  /** The wall clock skew of the process. */
   wrongMs?: number;
   concurrency?: number;
 }>;
@@ -52,7 +52,7 @@ function world() {
   return { clock, table, events, start, enqueue, ends };
 }
 
-test('T3: a claim whose reply is read after its lease is not started, and its attempt is given back', async () => {
+test('T3: a job whose claim reply arrives too late for its lease is released without using an attempt', async () => {
   const { clock, table, start, enqueue } = world();
   const starts: number[] = [];
   const handle: Handle = async (job) => {
@@ -61,7 +61,7 @@ test('T3: a claim whose reply is read after its lease is not started, and its at
   };
   await enqueue('x');
   const { process } = start({ handle, faults: { 'exchange 1': { kind: 'none', afterMs: 29_000 } } });
-  // Another one would take it over: it is released before that.
+  // The worker releases the job before another worker could take it over.
   await clock.advance(28_000);
   assert.equal([...table.jobs.values()][0]?.state, 'running');
   await clock.advance(3_000);
@@ -69,7 +69,7 @@ test('T3: a claim whose reply is read after its lease is not started, and its at
   process.crash();
 });
 
-test('T4: the deadline of a run counts from the sending of its claim, however slow the reply', async () => {
+test("T4: a run's deadline counts from when the claim was sent, even if the reply is slow", async () => {
   const { clock, start, enqueue } = world();
   const aborted: number[] = [];
   const handle: Handle = (_job, { signal }) =>
@@ -89,7 +89,7 @@ test('T4: the deadline of a run counts from the sending of its claim, however sl
   assert.deepEqual(aborted, [30_000]);
 });
 
-test('T5: a worker whose clock is a minute off, either way, changes no lease and no time of a next run', async () => {
+test('T5: a clock skew of one minute in either direction does not affect leases or retry times', async () => {
   for (const wrongMs of [-60_000, 60_000]) {
     const { clock, start, enqueue, ends } = world();
     const starts: number[] = [];
@@ -110,7 +110,7 @@ test('T5: a worker whose clock is a minute off, either way, changes no lease and
   }
 });
 
-test('T10: a poison job is dead after three processes, and each innocent job beside it is done', async () => {
+test('T10: a job that crashes its process is dead after three crashes, and the other jobs complete', async () => {
   const { clock, start, enqueue, ends } = world();
   const seat = (): void => {
     const { process } = start({
@@ -135,7 +135,7 @@ test('T10: a poison job is dead after three processes, and each innocent job bes
   );
 });
 
-test('T23: a process that was blocked for longer than the lease drops the job first, and another one does it once', async () => {
+test('T23: a worker that stalls past its lease aborts the job, and another worker completes it once', async () => {
   const { clock, start, enqueue, ends, events } = world();
   const seen: string[] = [];
   await enqueue('x');
@@ -160,7 +160,7 @@ test('T23: a process that was blocked for longer than the lease drops the job fi
   assert.ok(events.includes('job_lease_lost') && events.includes('event_loop_blocked'), events.join(' '));
 });
 
-test('a handler that has ended can begin no transaction', async () => {
+test('transaction() fails with TRANSACTION_OVER after the handler has finished', async () => {
   const { clock, start, enqueue } = world();
   const contexts: JobContext<MemoryJobTransaction>[] = [];
   await enqueue('acks');
@@ -178,7 +178,7 @@ test('a handler that has ended can begin no transaction', async () => {
     await clock.until(assert.rejects(context.transaction(), { code: 'TRANSACTION_OVER' }), 100);
 });
 
-test('a worker with free slots follows a chain without a poll, and makes no claim after its last job', async () => {
+test('a worker with free slots runs chained jobs without waiting for the next poll', async () => {
   const { clock, start, enqueue, ends } = world();
   await enqueue('first');
   start({
@@ -192,7 +192,7 @@ test('a worker with free slots follows a chain without a poll, and makes no clai
   assert.equal(ends().length, 5);
 });
 
-test('a worker with free slots takes one suspect after the other without a poll', async () => {
+test('a worker with free slots runs suspect jobs in sequence without waiting for the next poll', async () => {
   const { clock, table, start, enqueue, ends } = world();
   for (let count = 0; count < 5; count += 1) await enqueue('suspect');
   for (const [id, record] of table.jobs) table.jobs.set(id, { ...record, crashes: 1 });
@@ -201,7 +201,7 @@ test('a worker with free slots takes one suspect after the other without a poll'
   assert.equal(ends().length, 5);
 });
 
-/** The reply to the first claim is lost, and the store refuses so many questions about it. */
+/** Loses the reply to the first claim, and then rejects the given number of `adopt` calls. */
 const outage = (adoptions: number): Record<string, Fault> => ({
   'exchange 1': { kind: 'reply lost' },
   ...Object.fromEntries(Array.from({ length: adoptions }, (_, n) => [`adopt ${n + 1}`, { kind: 'refused' }])),
@@ -215,7 +215,7 @@ test('T21: a worker that holds no job stops within two seconds while the store i
   assert.ok(clock.monotonic() <= 14_000, `${clock.monotonic()} ms`);
 });
 
-test('T21: a worker that stops during a short outage gives back what its unanswered claim took', async () => {
+test('T21: a worker that stops during a short outage releases the job from its unconfirmed claim', async () => {
   const { clock, table, start, enqueue } = world();
   await enqueue('x');
   const { running } = start({ handle: async () => ack(), faults: outage(2) });

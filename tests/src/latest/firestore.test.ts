@@ -1,4 +1,4 @@
-/** Newest wins with Google's client on the local Firestore: the contract, the costs and Desk's look-up. */
+/** Tests `latest` with Google's client on the local Firestore: the store contract, the costs and Desk's lookup. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
@@ -72,7 +72,7 @@ after(async () => {
 
 latestStoreContract('Firestore', store, setTimeout);
 
-test('a message costs the operations in docs/costs.md', async (t) => {
+test('latest uses the number of Firestore operations that docs/costs.md lists', async (t) => {
   type Send = (method: string, ...rest: unknown[]) => unknown;
   const client = firestore as unknown as Record<'request' | 'requestStream', Send>;
   const [writes, reads] = [
@@ -91,7 +91,7 @@ test('a message costs the operations in docs/costs.md', async (t) => {
   assert.deepEqual([await measure(2), await measure(1)], [dropped, dropped]);
 });
 
-test('a record has a TTL beyond its retention, and one of an unknown format stops its key', async () => {
+test('a record has a TTL beyond its retention, and an unknown record format causes a retry', async () => {
   await send('format', 1);
   const document = firestore.doc(`pubsub-guarantees-claims/${latestRecordId('consumer', 'format')}`);
   assert.ok((await document.get()).get('expiresAt').toMillis() > clock.now() + 8 * 86_400_000);
@@ -123,7 +123,7 @@ test('Desk shows the newest version for a function and a subscriber', async () =
   }
 });
 
-test('the doctor checks the collections of both policies', () => {
+test('the doctor checks the collections that latest and debounce use', () => {
   const [, copy = [], index = []] = description.functions.map(collectionsOf);
   assert.deepEqual(copy, ['claims']);
   assert.ok(index.includes('schedules'));

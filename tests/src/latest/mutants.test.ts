@@ -6,7 +6,7 @@ import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, type Way } from './play.ts';
 import { schedules } from './schedule.ts';
 
-/** Changes the records in one state as they are written. */
+/** Creates a mutant that alters each record that is written with the given state. */
 const writing = (state: LatestRecord['state'], changes: Partial<LatestRecord>): Way => ({
   ...asBuilt,
   server: (store) => ({

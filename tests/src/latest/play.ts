@@ -1,4 +1,4 @@
-/** Plays a schedule on virtual time. As in Pub/Sub, a message is redelivered until it is acknowledged. */
+/** Runs a schedule in virtual time. As in Pub/Sub, a message is redelivered until it is acknowledged. */
 import { sleep } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
@@ -20,7 +20,7 @@ export type Invariant =
   | 'fencing tokens grow'
   | 'every message is acknowledged';
 
-/** The stage under test, and what the server does with its calls. */
+/** The middleware under test, and a wrapper around its store. A mutant replaces one of them. */
 export type Way = Readonly<{
   stage(store: LatestStore, options: LatestOptions): Middleware;
   server(store: LatestStore): LatestStore;
@@ -32,7 +32,7 @@ const REDELIVERY_MS = 10_000;
 const ACK_DEADLINE_MS = 70_000;
 const HORIZON_MS = 3_600_000;
 
-/** Neighbouring versions are equal as JavaScript numbers and as Dates. */
+/** Consecutive versions differ by so little that they are equal as JavaScript numbers or Dates. */
 const FORMATS = {
   integer: (version: number) => String(2n ** 62n + BigInt(version)),
   time: (version: number) => `2030-01-01T00:00:00.00000000${version}Z`,

@@ -1,4 +1,4 @@
-/** Random schedules for newest wins. Times are milliseconds. */
+/** Random schedules for the `latest` middleware. Times are in milliseconds. */
 import fc from 'fast-check';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 import { drawnFaults } from '../engine/arbitraries.ts';
@@ -21,7 +21,7 @@ export type Schedule = Readonly<{
   format: 'integer' | 'time';
   /** Two deliveries with the same key and version are duplicates. */
   deliveries: readonly Readonly<{ key: string; version: number; atMs: number; process: number }>[];
-  /** The first handler runs. Later runs succeed at once. */
+  /** The behavior of the first handler calls. Later calls succeed immediately. */
   runs: readonly Readonly<{ takesMs: number; fails: boolean }>[];
   /** The faults of the first store calls. */
   faults: readonly (NetworkFault | undefined)[];

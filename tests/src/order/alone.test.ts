@@ -1,5 +1,6 @@
 /**
- * P16: a suspect with its last attempt runs alone in its process. What that costs the other streams, and what ends it.
+ * P16: a suspect's last attempt runs exclusively in its process. Tests the effect on other streams and how the
+ * exclusion ends.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,13 +19,13 @@ import { contextFor } from './schedule.ts';
 type Process = Worker &
   Readonly<{
     made: Bench;
-    /** What began and ended in it, in order, with the seconds. */
+    /** The handler starts and ends in this process, in order, with the time in seconds. */
     seen: string[];
-    /** Of its store, by stream. */
+    /** The number of store commits for each stream. */
     commits: Map<string, number>;
   }>;
 
-/** A process in which the number 1 of each suspect's stream is held, with its last attempt. */
+/** Creates a process in which message 1 of each suspect stream is held and has one attempt left. */
 async function processWith(suspects: readonly string[], takesMs: (key: string) => number): Promise<Process> {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { clock } = made;
@@ -55,14 +56,14 @@ async function processWith(suspects: readonly string[], takesMs: (key: string) =
   return { ...worker, made, seen, commits };
 }
 
-/** What has become of a delivery so far. */
+/** Returns a function that reports the delivery's outcome, or `waits` while it is pending. */
 function watched(outcome: Promise<Outcome>): () => string {
   let kind = 'waits';
   void outcome.then((one) => (kind = kindOf(one)));
   return () => kind;
 }
 
-test('P16: beside a last attempt nothing starts: what comes waits for a second, is held, and runs afterwards', async () => {
+test("P16: a delivery during a suspect's last attempt is held after one second and runs afterwards", async () => {
   const { made, deliver, sweep, seen, commits } = await processWith(['a'], () => 3_000);
   const { clock, state } = made;
   const swept = sweep();
@@ -82,13 +83,13 @@ test('P16: beside a last attempt nothing starts: what comes waits for a second, 
   assert.deepEqual([state('x').last, state('x').attempts, commits.get('x')], [1, 0, 3]);
 });
 
-test('P16: what comes runs as ever when the last attempt ends within that second, and costs no other operation', async () => {
+test("P16: a delivery runs without extra commits if the suspect's last attempt ends within a second", async () => {
   const { made, deliver, sweep, seen, commits } = await processWith(['a'], (key) => (key === 'a' ? 700 : 0));
   const { clock } = made;
   const swept = sweep();
   await clock.advance(100);
   const comes = [1, 2, 3].map((number) => deliver(number, { key: 'x' }));
-  // What starts nothing is answered as ever.
+  // A delivery that starts no handler gets its outcome as usual.
   assert.equal(kindOf(await deliver(5, { key: 'y' })), 'ack held');
   const kinds = await clock.until(Promise.all(comes));
   assert.deepEqual(kinds.map(kindOf), Array(3).fill('ack handled'));
@@ -97,7 +98,7 @@ test('P16: what comes runs as ever when the last attempt ends within that second
   await clock.until(swept);
 });
 
-test('P16: a last attempt begins when what runs has ended, and nothing begins meanwhile', async () => {
+test("P16: a suspect's last attempt waits for running handlers, and no new handler starts meanwhile", async () => {
   const { made, deliver, sweep, seen } = await processWith(['a'], (key) => (key === 'x' ? 4_000 : 500));
   const { clock, state } = made;
   const runs = [1, 2].map((number) => deliver(number, { key: 'x' }));
@@ -114,7 +115,7 @@ test('P16: a last attempt begins when what runs has ended, and nothing begins me
   assert.deepEqual([state('x').last, state('y').last], [2, 1]);
 });
 
-test('P16: last attempts follow each other, and what waited runs between them, for as long as it had to wait', async () => {
+test('P16: waiting deliveries run between the last attempts of two suspects', async () => {
   const { made, deliver, sweep, seen } = await processWith(['a', 'b'], (key) => (key === 'x' ? 100 : 900));
   const { clock, state } = made;
   const swept = sweep();
@@ -134,13 +135,13 @@ test('P16: last attempts follow each other, and what waited runs between them, f
   assert.deepEqual([state('a').last, state('b').last], [1, 1]);
 });
 
-test('P16: a last attempt whose visit has no time left to wait leaves the process to the others', async () => {
+test('P16: other streams resume if a sweep runs out of time while waiting to start a last attempt', async () => {
   const { made, deliver, streams, seen } = await processWith(['a'], (key) => (key === 'x' ? 8_000 : 0));
   const { clock, state } = made;
   const runs = deliver(1, { key: 'x' });
   await clock.advance(100);
   const sweep = streams.sweep(compose(async () => ack(), []));
-  // It waits for half of its time.
+  // The sweep waits for half of its time limit.
   const swept = sweep(contextFor(clock, 4_000, CONSUMER));
   await clock.advance(1_500);
   const y = watched(deliver(1, { key: 'y' }));
@@ -155,7 +156,7 @@ test('P16: a last attempt whose visit has no time left to wait leaves the proces
   assert.ok(readyAt !== null && readyAt <= clock.now(), 'it is still due');
 });
 
-test('P16, P18: at SIGTERM everything that waits beside a last attempt, or for one, is answered within eight seconds', async () => {
+test('P16, P18: stop() settles all work that waits for a last attempt within eight seconds', async () => {
   const { made, deliver, sweep, streams, seen } = await processWith(['a', 'b'], () => 10_000);
   const { clock, state } = made;
   const swept = sweep();
@@ -174,7 +175,7 @@ test('P16, P18: at SIGTERM everything that waits beside a last attempt, or for o
   );
 });
 
-test('P16: a process with one stream waits for nothing', async () => {
+test('P16: a last attempt starts immediately if no other stream is running', async () => {
   const { made, sweep, seen, commits } = await processWith(['a'], () => 0);
   assert.equal((await made.clock.until(sweep())).done, 1);
   assert.deepEqual(seen, ['0 begins a', '0 ends a']);
@@ -182,14 +183,14 @@ test('P16: a process with one stream waits for nothing', async () => {
   assert.equal(commits.get('a'), 3, 'the hold, the lease and the settlement');
 });
 
-test('P16: of two suspects that have been part of two deaths one runs at a time, and the others beside it', async () => {
+test('P16: suspects of two crashes run one at a time, while healthy streams run concurrently', async () => {
   const built = bench();
   const { clock } = built;
   const dying = () => built.worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } });
   for (const key of ['a', 'b']) void dying().deliver(1, { key });
   await clock.advance(2 * LEASE_MS);
   for (const key of ['a', 'b']) for (const number of [1, 2]) await built.worker().deliver(number, { key });
-  // Each of them takes one of the two over, and dies with it.
+  // Each process takes over one of the two streams and then crashes.
   for (let process = 1; process <= 2; process += 1) {
     void dying().sweep();
     await clock.advance(100);
@@ -215,14 +216,15 @@ test('P16: of two suspects that have been part of two deaths one runs at a time,
     `ends ${first}1`,
     `begins ${second}1`,
   ]);
-  // What follows them is no suspect, and needs no turn.
+  // The second message of each stream is not a suspect, so it needs no permit.
   assert.deepEqual([built.state('a').last, built.state('b').last], [2, 2]);
 });
 
-test('P16: where nothing has died nothing asks for a permit or waits for one, and streams cost what they cost before', async () => {
+test('P16: without crashes, streams never wait for a permit and use the expected store operations', async () => {
   const [streams, numbers] = [2, 100];
   const costs = {
-    // Spread over so many neighbours, with so many outstanding: calls of the store, documents written, milliseconds.
+    // Each key is "shuffle distance of outstanding deliveries". The values are store calls, documents written and
+    // elapsed time.
     '1 of 1': { commits: 400, others: streams, documents: 400, milliseconds: 3_515 },
     '1 of 20': { commits: 20, others: streams, documents: 20, milliseconds: 665 },
     '50 of 1': { commits: 241, others: streams, documents: 559, milliseconds: 2_345 },
@@ -288,9 +290,9 @@ test('P16: where nothing has died nothing asks for a permit or waits for one, an
   }
 });
 
-test('P16b: a last attempt is not started with the rest of a sweep, in which a healthy handler would count as hung', async () => {
+test('P16b: a sweep does not start a last attempt if too little time is left for a healthy handler', async () => {
   const world = bench({ lease: '60s', retry: { maxAttempts: 2 } });
-  // More than a sweep visits at once, so that some visits begin late.
+  // More streams than a sweep visits concurrently, so that some visits start late.
   const keys = Array.from({ length: 12 }, (_, index) => `key-${index}`);
   const dying = world.worker({ handler: () => new Promise(() => {}) });
   for (const key of keys) void dying.deliver(1, { key });

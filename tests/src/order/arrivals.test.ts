@@ -1,6 +1,6 @@
 /**
- * Deliveries that arrive at an awkward moment: while a worker is about to become idle, when their time is over already,
- * or where a message that nothing shows has their number.
+ * Tests edge cases of arrival: while a worker becomes idle, with an aborted signal, and with a sequence number that
+ * collides with an unlisted held message.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,7 +11,7 @@ import { bench, CONSUMER, kindOf, messageOf } from './bench.ts';
 import { contextFor } from './schedule.ts';
 import type { Store } from './faulty-store.ts';
 
-test('a delivery that arrives in any turn of the event loop in which a worker becomes idle is answered at once', async () => {
+test('a delivery that arrives while its worker is becoming idle is handled immediately', async () => {
   for (let turns = 0; turns <= 60; turns += 1) {
     const { clock, worker } = bench();
     let late: Promise<Outcome> | undefined;
@@ -38,7 +38,7 @@ test('a delivery that arrives in any turn of the event loop in which a worker be
   }
 });
 
-test('a delivery whose signal was aborted before it arrived is answered, whatever the store does', async () => {
+test('a delivery with an already aborted signal returns retry even if the store hangs', async () => {
   const { clock, store } = bench();
   const silent: Store = { ...store, read: () => new Promise(() => undefined) };
   const deliver = compose(async () => ack(), [orderedDelivery(silent, { clock }).middleware]);
@@ -48,10 +48,10 @@ test('a delivery whose signal was aborted before it arrived is answered, whateve
   assert.equal(first && kindOf(first), 'retry LEASE_LOST');
 });
 
-test('a held message that no list shows refuses its number, and the worker does not look for it without end', async () => {
+test('a collision with an unlisted held message returns UNREADABLE_STATE instead of looping', async () => {
   const { clock, worker, state } = bench();
   let commits = 0;
-  // Another program has changed its number.
+  // Simulates a held message whose sequence number was changed by another program.
   const hidden = (store: Store): Store => ({
     ...store,
     async commit(ref, seen, change) {

@@ -1,6 +1,6 @@
 /**
- * What counts as an attempt of a message: failures of its handler, and processes that died in it. Nothing else brings it
- * nearer to its dead letter, however often it happens.
+ * Only handler failures and process crashes count as attempts of a message. Other failures never cause a dead letter,
+ * however often they occur.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,19 +11,19 @@ import { orderedDelivery } from '#shared/order/in-order.ts';
 import { bench, kindOf, REF } from './bench.ts';
 
 const failed = (): Outcome => retry(new Error('its handler failed'));
-/** Failures that say nothing about the message. */
+/** Failures that the message did not cause. */
 const OTHERS: Readonly<Record<string, () => Outcome>> = {
   'a claim in progress elsewhere': () => retry(inProgressElsewhere('another delivery has it')),
   'a store that is down': () => retry(storeUnavailable('no answer')),
 };
 
-/** One outcome for each call, then acks. */
+/** Creates a handler that returns the outcomes in order, and then acks. */
 const inTurn = (...outcomes: readonly (() => Outcome)[]): Handler => {
   const left = [...outcomes];
   return async () => (left.shift() ?? ack)();
 };
 
-/** A dead-letter topic that refuses once. */
+/** Creates a dead-letter topic that rejects its first publish. */
 function refusing(): Readonly<{ deadLettered: string[]; deadLetters: Middleware }> {
   const deadLettered: string[] = [];
   let refusals = 1;
@@ -38,7 +38,7 @@ function refusing(): Readonly<{ deadLettered: string[]; deadLetters: Middleware 
 }
 
 for (const [name, other] of Object.entries(OTHERS)) {
-  test(`${name} dead-letters nothing, even where the attempts are used up and the dead letter was refused`, async () => {
+  test(`${name} causes no dead letter, even after the attempts are used up`, async () => {
     const { deadLettered, deadLetters } = refusing();
     const { clock, worker, runs, state } = bench({
       onPoison: 'skip',
@@ -54,7 +54,7 @@ for (const [name, other] of Object.entries(OTHERS)) {
     assert.deepEqual([deadLettered, runs.length, state().last, state().skipped], [[], 5, 1, []]);
   });
 
-  test(`${name} dead-letters nothing that is too large to be held`, async () => {
+  test(`${name} causes no dead letter for a message that is too large to hold`, async () => {
     const { deadLettered, deadLetters } = refusing();
     const { worker, runs, state } = bench({
       onPoison: 'skip',
@@ -67,7 +67,7 @@ for (const [name, other] of Object.entries(OTHERS)) {
     assert.deepEqual([deadLettered, runs.length, state().last, state().skipped], [[], 4, 1, []]);
   });
 
-  test(`${name} does not use up attempts: the next message blocks after its own failures and no sooner`, async () => {
+  test(`${name} does not count as an attempt towards blocking the stream`, async () => {
     const { clock, worker, runs, state } = bench({ retry: { maxAttempts: 2 } });
     const { deliver, sweep } = worker({ handler: inTurn(other, failed, other, other, failed) });
     await deliver(1);
@@ -80,7 +80,7 @@ for (const [name, other] of Object.entries(OTHERS)) {
   });
 }
 
-test('a run that was aborted dead-letters nothing, even where the attempts are used up', async () => {
+test('an aborted run causes no dead letter, even after the attempts are used up', async () => {
   const { deadLettered, deadLetters } = refusing();
   const { clock, worker, state } = bench({ onPoison: 'skip', deadLetters, retry: { maxAttempts: 1 } });
   const first = worker({ handler: inTurn(failed) });
@@ -99,7 +99,7 @@ test('a run that was aborted dead-letters nothing, even where the attempts are u
   assert.deepEqual([deadLettered, state().last, state().skipped], [[], 1, []]);
 });
 
-test('a failure whose commit did not arrive is written again, and not assumed to be written', async () => {
+test('a handler failure is written again if its commit did not reach the store', async () => {
   const { worker, runs, state } = bench();
   await worker().deliver(2);
   const { deliver } = worker({
@@ -112,7 +112,7 @@ test('a failure whose commit did not arrive is written again, and not assumed to
   assert.ok(readyAt === nextTryAt && nextTryAt > 0);
 });
 
-test('a stream that is resumed, or goes on behind what was skipped, gets all its attempts again', async () => {
+test('resume and skip both reset the attempt count of a blocked stream', async () => {
   const { clock, store, worker, runs, state } = bench({ retry: { maxAttempts: 2 } });
   const deadLetters: Middleware = (next) => async (message, context) => {
     const outcome = await next(message, context);
@@ -140,7 +140,7 @@ test('a stream that is resumed, or goes on behind what was skipped, gets all its
   assert.deepEqual([state().blocked !== null, state().last], [true, 1]);
 });
 
-test('W9: an aborted run is no attempt, also where its handler throws an error of its own', async () => {
+test('W9: an aborted run does not count as an attempt, even if the handler throws its own error', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver, sweep } = worker({
     handler: async (_, { signal }) => {
@@ -154,7 +154,7 @@ test('W9: an aborted run is no attempt, also where its handler throws an error o
   assert.deepEqual([runs.length, state().last, state().attempts, state().lease], [2, 0, 0, null]);
 });
 
-test('W11: a failure counts once, whatever becomes of its commit and of the read behind it', async () => {
+test('W11: a failure counts as one attempt even if its commit and the following read have faults', async () => {
   for (const kind of ['reply lost', 'repeated', 'refused'] as const) {
     const { clock, worker, runs, state } = bench();
     const faults = { 'commit 2': { kind }, 'read 2': { kind: 'refused' } } as const;

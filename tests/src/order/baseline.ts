@@ -1,6 +1,6 @@
 /**
- * The baseline that in-order delivery is compared with: a number from a counter, and at the consumer a nack for each
- * message that is early. And a subscription that delivers what is outstanding in random order.
+ * The baseline for comparison with ordered delivery: a consumer that nacks every early message. Also simulates a
+ * subscription that delivers outstanding messages in random order.
  */
 import { TransientError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
@@ -11,7 +11,7 @@ import { CONSUMER, messageOf } from './bench.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { contextFor } from './schedule.ts';
 
-/** Keeps the next number; everything beyond it comes again. */
+/** Tracks the next sequence number and nacks every later message. */
 export function refusingGate(): Middleware {
   let next = 1;
   return (handler) => async (message, context) => {

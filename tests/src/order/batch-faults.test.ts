@@ -1,6 +1,6 @@
 /**
- * What holds for one number holds for each of a batch: when its process dies or stalls, when a handler hangs or is
- * aborted, and when another process holds messages meanwhile.
+ * The guarantees for one message must hold for each message of a batch. Covers crashed and stalled processes, hung and
+ * aborted handlers, and concurrent holds by another process.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +16,7 @@ const together = async ({ deliver }: Worker, numbers: readonly number[]): Promis
   (await Promise.all(numbers.map((number) => deliver(number)))).map(kindOf);
 const ranAs = (...numbers: readonly number[]): readonly string[] => numbers.map((number) => `${number}:a`);
 
-test('W3: each number of a batch whose process died keeps its content, also once the first has run again', async () => {
+test('W3: after a crash, different content for any message of the batch is a SEQUENCE_CONFLICT', async () => {
   const { clock, worker, runs, state } = bench();
   void together(worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } }), [1, 2, 3]);
   await clock.advance(1_000);
@@ -34,7 +34,7 @@ test('W3: each number of a batch whose process died keeps its content, also once
   assert.deepEqual([runs, state().run], [ranAs(1, 2, 3, 1, 2, 3), null]);
 });
 
-test('W8: no number of a batch that lost its lease is acknowledged, and all run again in their order', async () => {
+test('W8: a batch that lost its lease is not acknowledged, and its messages run again in order', async () => {
   const { clock, worker, runs, state } = bench();
   const stalls = worker({ faults: { 'commit 2': { kind: 'none', beforeMs: LEASE_MS + 1_000 } } });
   const lost = together(stalls, [1, 2, 3]);
@@ -47,7 +47,7 @@ test('W8: no number of a batch that lost its lease is acknowledged, and all run 
   assert.deepEqual([runs, state().last], [ranAs(1, 2, 3, 1, 2, 3), 3]);
 });
 
-test('W2: copies that another process holds meanwhile go with their batch, also where a number of it fails', async () => {
+test('W2: copies held by another process are removed when the batch completes their messages', async () => {
   for (const fails of [false, true]) {
     const { clock, worker, runs, state, heldNumbers } = bench();
     let failures = fails ? 1 : 0;
@@ -67,7 +67,7 @@ test('W2: copies that another process holds meanwhile go with their batch, also 
   }
 });
 
-test('a handler that hangs in the middle of a batch keeps the lease, and only its own delivery is refused', async () => {
+test('if a handler hangs mid-batch, only its delivery is retried and the lease is not released', async () => {
   const { clock, worker, runs, state } = bench();
   const handler: Handler = async ({ attributes }) =>
     attributes['sequence'] === '3' ? new Promise(() => undefined) : ack();
@@ -81,7 +81,7 @@ test('a handler that hangs in the middle of a batch keeps the lease, and only it
   assert.deepEqual([runs, state().last], [ranAs(1, 2, 3, 3, 4, 5), 5]);
 });
 
-test('a batch is of one epoch, also where a number in its middle is the first to have one', async () => {
+test('a message whose epoch differs from an earlier message in its batch is an EPOCH_MISMATCH', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver } = worker();
   const of = (number: number, sequenceEpoch: string): Promise<Outcome> =>
@@ -91,7 +91,7 @@ test('a batch is of one epoch, also where a number in its middle is the first to
   assert.deepEqual([runs, state().epoch], [ranAs(1, 2), 'one']);
 });
 
-test('behind a handler that succeeds although its delivery was aborted no held message starts', async () => {
+test('no held message starts after a delivery is aborted, even if its handler succeeds', async () => {
   const { clock, store, worker, state, heldNumbers } = bench();
   await together(worker(), [2, 3]);
   const client = new AbortController();
@@ -108,7 +108,7 @@ test('behind a handler that succeeds although its delivery was aborted no held m
   assert.deepEqual([state().lease, state().attempts], [null, 0]);
 });
 
-test('W11: a settlement that is applied late takes the stream back by no number', async () => {
+test('W11: a commit that is applied late does not move the stream backwards', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver } = worker({ faults: { 'commit 2': { kind: 'delayed', byMs: 5_000 } } });
   for (const number of [1, 2]) assert.equal(kindOf(await clock.until(deliver(number))), 'ack handled');

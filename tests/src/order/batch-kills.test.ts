@@ -20,7 +20,7 @@ const MAX_BATCH = 50;
 const SPEED = 4;
 const TIMEOUT_MS = 60_000 * KILLS;
 
-test(`a batching forwarder killed ${KILLS} times loses and reorders nothing`, {
+test(`a batching forwarder loses and reorders no message when it is killed ${KILLS} times`, {
   timeout: TIMEOUT_MS,
 }, async (t) => {
   const clock = systemClock();

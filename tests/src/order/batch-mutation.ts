@@ -1,4 +1,4 @@
-/** Named mistakes in publishing a batch. The simulation must notice each. */
+/** Mutants of batch publishing. The simulation must detect each mutant. */
 import { PermanentError } from '#shared/core/errors.ts';
 import type { Mutation } from './mutation.ts';
 

@@ -1,6 +1,4 @@
-/**
- * What becomes of numbers that run together, and of those that wait beside them.
- */
+/** Tests messages that run in one batch, and deliveries that wait while a batch runs. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
@@ -23,7 +21,7 @@ async function kindsOf({ clock }: Bench, outcomes: readonly Promise<Outcome>[]):
   return kinds;
 }
 
-test('each number of a batch runs in its own asynchronous context, and with the handler that it came to', async () => {
+test('each message of a batch runs with the async context and handler of its own delivery', async () => {
   const { clock, store } = bench();
   const { middleware } = orderedDelivery(store, { clock });
   const current = new AsyncLocalStorage<string>();
@@ -45,7 +43,7 @@ test('each number of a batch runs in its own asynchronous context, and with the 
   );
 });
 
-test('a failure in the middle: what ran is done, the failed number is tried again, and the rest waits behind it', async () => {
+test('a failure mid-batch keeps earlier messages done and holds later messages until the retry', async () => {
   const made = bench();
   const { clock, worker, state, runs, heldNumbers } = made;
   let isFailing = true;
@@ -68,7 +66,7 @@ test('a failure in the middle: what ran is done, the failed number is tried agai
   assert.deepEqual([state().last, state().attempts, heldNumbers()], [5, 0, []]);
 });
 
-test('what ran before a failure stays done, also where the failed number cannot be held', async () => {
+test('messages before a failure stay done, even if the failed message is too large to hold', async () => {
   const made = bench({ maxHeldBytes: 1 });
   const { worker, state, runs } = made;
   const { deliver } = worker({
@@ -82,7 +80,7 @@ test('what ran before a failure stays done, also where the failed number cannot 
   assert.deepEqual([state().last, state().attempts, runs.length], [1, 1, 2]);
 });
 
-test('failures of a number that has got through are not those of the number behind it', async () => {
+test('the attempt count resets when a message succeeds, so the next message gets all its attempts', async () => {
   const { clock, worker, state } = bench({ retry: { maxAttempts: 3 } });
   const failures = new Map([
     [1, 2],
@@ -103,7 +101,7 @@ test('failures of a number that has got through are not those of the number behi
   assert.deepEqual([state().last, state().blocked, state().attempts], [2, null, 0], 'four failures of two');
 });
 
-test('a held number whose handler ignores its signal keeps its lease, and what was done before it stays done', async () => {
+test("if a held message's handler ignores its abort signal, earlier messages stay done", async () => {
   const made = bench();
   const { clock, worker, state, heldNumbers } = made;
   const { deliver } = worker({
@@ -124,7 +122,7 @@ test('a held number whose handler ignores its signal keeps its lease, and what w
   assert.deepEqual([state().last, heldNumbers()], [4, [6]]);
 });
 
-test('a pause that is not a number, or is infinite, keeps no failure from being stored', async () => {
+test('a failure is stored even if its retry delay is invalid or infinite', async () => {
   for (const after of ['soon', Number.NaN, Infinity, -1] as never[]) {
     const { worker, state, heldNumbers } = bench();
     const { deliver } = worker({ handler: async () => retry(new Error('not yet'), after) });
@@ -134,7 +132,7 @@ test('a pause that is not a number, or is infinite, keeps no failure from being 
   }
 });
 
-test('a handler that asks for a pause without end gets ten years, and one that asks for no time gets the usual one', async () => {
+test('a retry delay is capped at ten years, and an invalid delay falls back to the default', async () => {
   const tenYearsMs = 315_360_000_000;
   const busy = (retryAfterMs: number): Outcome => retry(new TransientError('BUSY', 'busy', { retryAfterMs }));
   for (const [outcome, pauseMs] of [
@@ -149,7 +147,7 @@ test('a handler that asks for a pause without end gets ten years, and one that a
   }
 });
 
-test('a delivery that is aborted aborts its handler, and no further message starts in its time', async () => {
+test('aborting a delivery aborts its handler and starts no further held message', async () => {
   const { clock, store, runs, worker, state } = bench();
   for (const number of [2, 3]) await worker().deliver(number);
   const client = new AbortController();
@@ -168,7 +166,7 @@ test('a delivery that is aborted aborts its handler, and no further message star
   assert.ok(clock.monotonic() < 2_000);
 });
 
-test('a delivery whose time is over while it waits does not run, and its stream goes on without a pause', async () => {
+test('a delivery that times out while waiting does not run, and its redelivery needs no backoff', async () => {
   const made = bench();
   const { clock, worker, runs, state } = made;
   const { deliver } = worker({
@@ -184,7 +182,7 @@ test('a delivery whose time is over while it waits does not run, and its stream 
   assert.equal(state().last, 3);
 });
 
-test('a stream that is busy for longer than a lease stays with its process: each batch renews the lease', async () => {
+test('each batch renews the lease, so a busy stream stays with its process', async () => {
   const made = bench();
   const { clock, worker, runs, state } = made;
   const { deliver } = worker({
@@ -204,7 +202,7 @@ test('a stream that is busy for longer than a lease stays with its process: each
   assert.deepEqual([runs.length, state().last], [12, 12]);
 });
 
-test('a dead letter in the middle of a batch whose lease is lost is left to the process that has the stream', async () => {
+test('a process that lost its lease mid-batch does not publish a dead letter', async () => {
   const published: number[] = [];
   const made = bench({
     onPoison: 'skip',
@@ -232,7 +230,7 @@ test('a dead letter in the middle of a batch whose lease is lost is left to the 
   assert.deepEqual([state().skipped, state().blocked], [[], null]);
 });
 
-test('a store that is down refuses all that waits, and none of it is lost or repeated', async () => {
+test('a store outage returns retry for all waiting deliveries, and each message later runs once', async () => {
   const made = bench();
   const { clock, worker, runs, state } = made;
   let isDown = true;
@@ -255,7 +253,7 @@ test('a store that is down refuses all that waits, and none of it is lost or rep
   assert.deepEqual([runs.length, state().last, clock.monotonic() <= 10_000], [2, 2, true]);
 });
 
-test('what has run does not run again because what is held cannot be read for a while', async () => {
+test('completed messages do not run again if held messages are temporarily unreadable', async () => {
   const made = bench();
   const { clock, worker, runs, state } = made;
   for (const number of [2, 4]) await worker().deliver(number);
@@ -276,7 +274,7 @@ test('what has run does not run again because what is held cannot be read for a 
   assert.deepEqual([runs, state().last, state().held], [['1:a', '2:a'], 2, 1]);
 });
 
-test('a process has one commit in flight in a stream, and as many as there are streams', async () => {
+test('a process has at most one commit in flight per stream, and streams commit concurrently', async () => {
   const made = bench();
   const { clock, worker } = made;
   const under = new Map<string, number>();
@@ -302,7 +300,7 @@ test('a process has one commit in flight in a stream, and as many as there are s
   assert.deepEqual([ofOne, ofAll], [1, 30]);
 });
 
-test('a wake-up that is refused later costs nothing but time', async () => {
+test('a failed message is held even if its wake-up request later fails', async () => {
   const made = bench({
     wake: () => sleep(made.clock, 500).then(() => Promise.reject(new Error('no queue'))),
   });
@@ -311,7 +309,7 @@ test('a wake-up that is refused later costs nothing but time', async () => {
   assert.equal(made.state().attempts, 1);
 });
 
-test('a stream whose document is deleted begins again, and nothing is answered from memory', async () => {
+test('a stream restarts at 1 if its document is deleted, and cached state is not used', async () => {
   const { clock, worker, runs, store } = bench();
   const other = bench();
   let current: Store = store;
@@ -346,7 +344,7 @@ test('a stream whose document is deleted begins again, and nothing is answered f
   assert.deepEqual(runs, ['1:a', '2:a', '3:a', '4:a', '5:a']);
 });
 
-test('a machine that is suspended for a lease while a number runs starts the next one under a new lease alone', async () => {
+test('after a suspension as long as the lease, the next message starts under a new lease', async () => {
   for (const [suspendedMs, leases] of [
     [LEASE_MS - 1, 1],
     [LEASE_MS, 2],
@@ -355,7 +353,7 @@ test('a machine that is suspended for a lease while a number runs starts the nex
     const { clock, worker, runs, contexts, state } = made;
     const { deliver } = worker({
       handler: async (message) => {
-        // The monotonic clock, by which the batch has its time, stands still meanwhile.
+        // The batch's deadline uses the monotonic clock, which stops during a suspension.
         if (numberOf(message) === 1) clock.suspend(suspendedMs);
         return ack();
       },

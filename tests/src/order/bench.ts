@@ -1,5 +1,5 @@
 /**
- * Workers on one memory store and virtual time, with faults at named calls, for tests of single interleavings.
+ * A test bench for specific interleavings: workers on one memory store, with virtual time and faults at named calls.
  */
 import { type VirtualClock, virtualClock } from '#shared/testing/virtual-clock.ts';
 import { codeOf } from '#shared/core/errors.ts';
@@ -20,7 +20,7 @@ import { faultyStore, lost, type Request, type Store } from './faulty-store.ts';
 export const LEASE_MS = 12_000;
 export const CONSUMER = 'orders';
 export const SOURCE = 'sub';
-/** The stream of messages without another key. */
+/** The default stream, for messages that specify no key. */
 export const REF = { consumer: CONSUMER, source: SOURCE, key: 'k' } as const;
 
 export type Sent = Readonly<{
@@ -28,7 +28,7 @@ export type Sent = Readonly<{
   key?: string;
   attributes?: Record<string, string>;
   orderingKey?: string;
-  /** How long the delivery has (default a minute), and the subscription that it comes through. */
+  /** The delivery's time limit, one minute by default. `source` is the subscription that delivers the message. */
   limitMs?: number;
   source?: string;
 }>;
@@ -40,20 +40,20 @@ export type Worker = Readonly<{
 }>;
 
 type WorkerOptions = Readonly<{
-  /** What happens at the n-th call of a method, for example `commit 1`. */
+  /** Faults keyed by method and call number, for example `commit 1`. */
   faults?: Readonly<Record<string, Fault>>;
-  /** Instead of an immediate ack. */
+  /** The default handler acks immediately. */
   handler?: Handler;
-  /** Around the store of this process. */
+  /** Wraps the store for this process. */
   wrap?(store: Store): Store;
-  /** How long each call of the store takes. */
+  /** The latency of each store call. */
   callMs?: number;
 }>;
 
 export type Bench = Readonly<{
   clock: VirtualClock;
   store: MemoryStreams;
-  /** `number:content` of each call of a handler, in order. */
+  /** `number:content` for each handler call, in order. */
   runs: string[];
   contexts: Context[];
   wakes: Readonly<{ key: string; atMs: number }>[];

@@ -1,6 +1,6 @@
 /**
- * A handler that checks the protocol's promises each time it is called: in order, one live lease, no rerun of what is
- * done, tokens that grow.
+ * A handler that checks the ordering invariants on every call: messages run in order, only one lease is live, completed
+ * messages do not run again, and fencing tokens increase.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { inProgressElsewhere, PermanentError } from '#shared/core/errors.ts';
@@ -14,7 +14,7 @@ type Effect = Readonly<{ key: string; number: number; content: string; token: st
 
 export type Behaviour = Readonly<{
   alive(): boolean;
-  /** How long this call takes, whether it ends when its signal is aborted, and whether its process dies in it. */
+  /** Returns this call's duration, whether it obeys its abort signal, and whether its process crashes. */
   next(): Readonly<{ takesMs: number; obeys: boolean; dies: boolean }>;
   crash(): void;
   traffic: Pick<Traffic, 'failuresLeft' | 'fatal'>;
@@ -23,18 +23,21 @@ export type Behaviour = Readonly<{
 export type Recording = Readonly<{
   effects: Effect[];
   violations: string[];
-  /** How often a number's handler has failed in a way that says something about the message, by `key#number`. */
+  /** The number of handler failures that count as attempts, keyed by `key#number`. */
   failures: Map<string, number>;
-  /** How often content was started that kills its process each time. */
+  /** The number of starts of each message that always crashes its process. */
   kills: Map<string, number>;
-  /** Calls so far. */
+  /** The number of handler calls so far. */
   starts: { count: number };
   handler(behaviour: Behaviour): Handler;
 }>;
 
 type Run = Readonly<{ key: string; token: string; until: number; alive: () => boolean }>;
 
-/** `behindOnce`: a number may have been done under an earlier lease, and its repeat is not seen here. */
+/**
+ * Set `behindOnce` if deduplication hides repeats from this handler. A message may then have completed under an earlier
+ * lease.
+ */
 export function checkedHandlers(clock: Clock, store: MemoryStreams, behindOnce = false): Recording {
   const effects: Effect[] = [];
   const violations: string[] = [];

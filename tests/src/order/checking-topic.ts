@@ -1,6 +1,6 @@
 /**
- * The `fifo` function's handler in a simulation, with a topic that checks each Publish request when it is sent: one
- * ordering key, no gap, a live lease, and nothing after a request that is unanswered or has failed.
+ * The `fifo` function's handler for simulations, with a topic that checks each Publish request. A request must have one
+ * ordering key, no gap and a live lease. It must not follow a pending or failed request.
  */
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
@@ -55,7 +55,9 @@ function checkingTopic(
   { clock, store, recording, traffic }: World,
   { call }: Process<Request>,
 ): PublishBatch {
-  /** By lease: the last confirmed number, or `closed` while a request is unanswered and after an unknown outcome. */
+  /**
+   * For each lease, the last confirmed sequence number. `closed` while a request is pending or after an unknown result.
+   */
   const leases = new Map<string, number | 'closed'>();
   const check = (holds: boolean, text: string): void => {
     if (!holds) recording.violations.push(`${Math.round(clock.monotonic())} ms: ${text}`);

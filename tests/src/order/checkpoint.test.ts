@@ -1,5 +1,5 @@
 /**
- * Commits beside a running handler: how often they come, and what a lease that is lost means for the handler.
+ * Tests checkpoints, which are commits during a running handler: their frequency and their reaction to a lost lease.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +9,7 @@ import { bench, kindOf, REF } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 import { patchOf } from '#shared/fixtures/stream-samples.ts';
 
-test('what arrives all the time beside a slow handler is held by one commit a second', async () => {
+test('messages that arrive during a slow handler are held with about one commit per second', async () => {
   const { clock, worker } = bench();
   let commits = 0;
   const counted = (store: Store): Store => ({
@@ -35,7 +35,7 @@ test('what arrives all the time beside a slow handler is held by one commit a se
   for (const one of others) assert.equal(kindOf(await clock.until(one)), 'ack held');
 });
 
-test('a handler is aborted as soon as a checkpoint finds its lease gone', async () => {
+test('a handler is aborted as soon as a checkpoint detects that the lease is lost', async () => {
   const { clock, worker, store, state } = bench();
   let abortedAt = Infinity;
   const { deliver } = worker({
@@ -47,7 +47,7 @@ test('a handler is aborted as soon as a checkpoint finds its lease gone', async 
   });
   const first = deliver(1);
   await clock.advance(100);
-  // Restored from a backup in which no process had it.
+  // Simulates a restore from a backup in which the stream had no lease.
   const { version } = await store.read(REF);
   await store.commit(REF, { version, state: state() }, { patch: patchOf({ lease: null, readyAt: null }) });
   const ahead = deliver(3);
@@ -56,15 +56,15 @@ test('a handler is aborted as soon as a checkpoint finds its lease gone', async 
   assert.ok(abortedAt <= 2_000, `${abortedAt} ms`);
 });
 
-test('a checkpoint that is planned after its batch has ended leaves the last answer to the release', async () => {
+test('the last delivery returns only after the lease is released, even if a checkpoint is retried late', async () => {
   const { clock, worker, state } = bench();
   const { deliver } = worker({ callMs: 100, handler: () => sleep(clock, 1_100).then(() => ack()) });
   const answers = [deliver(1)];
   await clock.advance(250);
   answers.push(deliver(3));
-  // Another process holds a message: the checkpoint is refused, and planned again.
+  // Another process holds a message, so the checkpoint conflicts and is planned again.
   await clock.until(worker().deliver(4));
   const kinds = (await clock.until(Promise.all(answers))).map(kindOf);
-  // On a function the instance may be frozen now.
+  // A Cloud Function instance may be frozen from this point on.
   assert.deepEqual([kinds, state().last, state().lease], [['ack handled', 'ack held'], 1, null]);
 });

@@ -1,6 +1,4 @@
-/**
- * The task of a consuming process, and the lines that it writes.
- */
+/** The configuration of a consumer process, and the log lines that it writes. */
 
 export const CONSUMER = 'killed';
 
@@ -9,11 +7,11 @@ export type ConsumingTask = Readonly<{
   firestore: string;
   pubsub: string;
   subscription: string;
-  /** Where its lines go. */
+  /** The file for the process's log lines. */
   file: string;
 }>;
 
-/** `atMs`, `untilMs`: on the machine's clock, which all processes share. `untilMs`: the lease is not over before. */
+/** `atMs` and `untilMs` use the system clock, which all processes share. The lease lasts at least until `untilMs`. */
 export type RunLine = Readonly<{
   what: 'begun' | 'effect';
   worker: string;

@@ -1,6 +1,6 @@
 /**
- * What one stream costs in one process with twenty deliveries outstanding, in virtual time. The benchmark `order-cost`
- * counts the same on the wire.
+ * Measures the store operations and throughput of one stream in one process with twenty outstanding deliveries, in
+ * virtual time. The `order-cost` benchmark counts the same operations on the network.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,12 +10,12 @@ import type { Store } from './faulty-store.ts';
 
 const COUNT = 300;
 const IN_TURN = Array.from({ length: COUNT }, (_, index) => index + 1);
-/** Twenty at a time, each in the time of three calls of 15 ms, are 444 a second. */
+/** The minimum messages per second. Twenty messages per three 15 ms calls give 444 per second. */
 const WITHOUT_WAITS = 400;
 
 type Lateness = (number: number, random: Random) => number;
 
-/** Counts what is billed: documents read (a query at least one), written and deleted. */
+/** Counts billed operations: documents read (at least one per query), written and deleted. */
 const counting = (store: Store, bill: (operations: number) => void): Store => ({
   ...store,
   read(ref) {
@@ -64,7 +64,7 @@ const arrivals: Readonly<Record<string, readonly [most: number, lateBy: Lateness
 };
 
 for (const [name, [most, lateBy]] of Object.entries(arrivals)) {
-  test(`twenty outstanding deliveries, ${name}: at most ${most} operations a message, and no waits`, async () => {
+  test(`twenty deliveries that arrive ${name} cost at most ${most} operations per message`, async () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const { each, perSecond } = await streamed(seed, lateBy);
       assert.ok(each <= most, `${each} operations a message with seed ${seed}`);

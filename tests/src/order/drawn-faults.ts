@@ -1,6 +1,4 @@
-/**
- * What goes wrong in a simulation, drawn from its seed, and where processes die in it.
- */
+/** Generates a simulation's faults and process crashes from its seed. */
 import type { Clock } from '#shared/core/clock.ts';
 import { type Fault, randomFault } from '#shared/testing/engine/faults.ts';
 import type { Tally } from '../engine/places.ts';
@@ -10,12 +8,12 @@ import type { Schedule } from './schedule.ts';
 import type { Random } from '#shared/testing/engine/random.ts';
 
 export type Faults = Readonly<{
-  /** How many there were. */
+  /** The number of faults so far. */
   count(): number;
-  /** Nothing goes wrong any more after a while: by then every promise must be kept. */
+  /** Whether faults are still injected. After they stop, every invariant must hold. */
   on(): boolean;
   ofRequest(request: Request): Fault;
-  /** What the handler does in this call: whether it is slow, and whether its process dies in it. */
+  /** Decides whether this handler call is slow and whether its process crashes. */
   ofHandler(): Readonly<{ isSlow: boolean; dies: boolean }>;
 }>;
 

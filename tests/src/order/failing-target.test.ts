@@ -1,4 +1,6 @@
-/** The order simulation with a handler whose target is down for one message, for more runs than it has attempts. */
+/**
+ * Runs the order simulation with a handler whose target is down for one message, for more runs than the attempt limit.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -52,7 +54,7 @@ const FAULTS: Readonly<Record<string, (clock: Clock, signal: AbortSignal) => Pro
 };
 
 for (const [name, fail] of Object.entries(FAULTS)) {
-  test(`W12: a handler that repeatedly ${name} uses no attempt, and only its stream is reported`, async () => {
+  test(`W12: a handler that repeatedly ${name} uses no attempt, and its stream is reported as stalled`, async () => {
     const property = fc.asyncProperty(plans, fc.integer({ min: 1, max: NUMBERS }), async (plan, number) => {
       let failures = 0;
       const handler =

@@ -1,4 +1,4 @@
-/** The races of the fast hold: F1 to F8 in tests/RULES.md. */
+/** Tests the race conditions of the fast hold: F1 to F8 in tests/RULES.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
@@ -17,12 +17,12 @@ type Options = NonNullable<Parameters<ReturnType<typeof bench>['worker']>[0]>;
 
 const DIES_AFTER_HOLD = { faults: { 'hold 1': { kind: 'crash', when: 'after' } } } as const;
 
-/** A stream that waits for number 1, with number 9 held. */
+/** Creates a stream that waits for message 1 and holds message 9. */
 async function sharedStream(setup: Setup = {}) {
   const made = bench({ fastHold: true, ...setup });
   await made.worker().deliver(9);
   const written: number[] = [];
-  /** A process that has met others at the stream. `meanwhile` runs between its read and its fast hold. */
+  /** Creates a process that has seen contention on the stream. `meanwhile` runs between its read and its fast hold. */
   const holder = (meanwhile: () => Promise<unknown> = async () => undefined, options: Options = {}) => {
     let hasMet = false;
     const wrap = (store: Store): Store => ({
@@ -51,13 +51,13 @@ async function sharedStream(setup: Setup = {}) {
   return { ...made, holder, change, deliverAll, stored, written };
 }
 
-test('fastHold needs a store with a hold method, and nothing else does', () => {
+test("orderedDelivery requires the store's hold method only if fastHold is set", () => {
   const { hold: _, ...own } = memoryStreams();
   orderedDelivery(own);
   assert.throws(() => orderedDelivery(own, { fastHold: true }), /fastHold.*hold method/);
 });
 
-test('a process that is alone at its stream never uses the fast hold', async () => {
+test('a process never uses the fast hold on a stream without contention', async () => {
   const { worker, runs } = bench({ fastHold: true });
   const { deliver } = worker({ wrap: (store) => ({ ...store, hold: () => assert.fail('fast hold') }) });
   for (const number of [4, 3, 2]) assert.equal(kindOf(await deliver(number)), 'ack held');
@@ -65,13 +65,13 @@ test('a process that is alone at its stream never uses the fast hold', async () 
   assert.deepEqual(runs, ['1:a', '2:a', '3:a', '4:a']);
 });
 
-test('F1: a message whose turn came during its hold is run by its holder', async () => {
+test('F1: a process runs a message that became next in order while it was being held', async () => {
   const { holder, deliverAll, runs, stored, written } = await sharedStream();
   assert.equal(kindOf(await holder(() => deliverAll([1])).deliver(2)), 'ack held');
   assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
 });
 
-test('F1: the sweep runs it if the holder dies', async () => {
+test('F1: the sweep runs a fast-held message if its process crashes after the hold', async () => {
   const { holder, deliverAll, runs, clock, worker } = await sharedStream();
   void holder(() => deliverAll([1]), DIES_AFTER_HOLD).deliver(2);
   await clock.advance(100);
@@ -83,7 +83,7 @@ for (const [content, outcome] of [
   ['a', 'ack stale'],
   ['b', 'deadLetter SEQUENCE_CONFLICT'],
 ] as const) {
-  test(`F2: a copy held after its number has run is removed, with the outcome ${outcome}`, async () => {
+  test(`F2: a copy that is held after its message has run is removed and returns ${outcome}`, async () => {
     const { holder, deliverAll, runs, stored, written } = await sharedStream();
     assert.equal(kindOf(await holder(() => deliverAll([1, 2])).deliver(2, { content })), outcome);
     assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
@@ -99,7 +99,7 @@ test('F2: a message held after its number was skipped is a late arrival', async 
   );
 });
 
-test('F2: the sweep removes the leftover of a dead holder, and reports no gap', async () => {
+test('F2: the sweep removes a stale copy that a crashed process held, and reports no gap', async () => {
   const { holder, deliverAll, runs, stored, clock, worker, state } = await sharedStream();
   void holder(() => deliverAll([1, 2, 3, 4, 5, 6, 7, 8]), DIES_AFTER_HOLD).deliver(2);
   await clock.advance(100);
@@ -108,7 +108,7 @@ test('F2: the sweep removes the leftover of a dead holder, and reports no gap', 
   assert.deepEqual([runs.length, stored(), state().waitingSince, state().readyAt], [9, [0, []], null, null]);
 });
 
-test('F2: a process without the option removes leftovers too', async () => {
+test('F2: a process without fastHold also removes stale held copies', async () => {
   const { worker, store, runs, heldNumbers } = bench();
   await worker().deliver(1);
   await store.hold?.(REF, {
@@ -120,7 +120,7 @@ test('F2: a process without the option removes leftovers too', async () => {
   assert.deepEqual([runs, heldNumbers()], [['1:a', '2:a'], []]);
 });
 
-test('F3: other content held under a started number never runs, even if both processes die', async () => {
+test('F3: conflicting content that is held for a started message never runs, even after crashes', async () => {
   const { holder, worker, clock, runs, stored } = await sharedStream();
   const owner = worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } });
   const start = async (): Promise<void> => {
@@ -163,13 +163,13 @@ test('F4: a hold that is repeated after a lost reply is counted once', async () 
   );
 });
 
-test('F4: a hold that finds other content under its number is a conflict', async () => {
+test('F4: a fast hold returns SEQUENCE_CONFLICT if different content has the same sequence number', async () => {
   const { holder, deliverAll, stored } = await sharedStream();
   const outcome = await holder(() => deliverAll([3])).deliver(3, { content: 'b' });
   assert.deepEqual([kindOf(outcome), stored()], ['deadLetter SEQUENCE_CONFLICT', [2, [3, 9]]]);
 });
 
-test('F5: a leftover that appears after the read does not acknowledge a delivery', async () => {
+test('F5: a stale held copy that appears after the read does not cause a delivery to be acked', async () => {
   const { holder, worker, change } = await sharedStream();
   await change({ readyAt: 0, waitingSince: null, gapAt: null });
   let hasRaced = false;
@@ -193,7 +193,7 @@ test('F5: a leftover that appears after the read does not acknowledge a delivery
   assert.equal(kindOf(await worker({ wrap }).deliver(2)), 'deadLetter LATE_ARRIVAL');
 });
 
-test('F6: a message held for a stream that was replaced by one of another epoch is removed', async () => {
+test("F6: a fast-held message is removed if the stream's epoch changed during the hold", async () => {
   const { holder, change, stored, written } = await sharedStream();
   await change({ epoch: 'old' });
   const sent = { attributes: { sequenceEpoch: 'old' } };
@@ -201,7 +201,7 @@ test('F6: a message held for a stream that was replaced by one of another epoch 
   assert.deepEqual([kindOf(outcome), written, stored()], ['deadLetter EPOCH_MISMATCH', [2], [1, [9]]]);
 });
 
-test('F7: steady holds do not keep a gap from being skipped', async () => {
+test('F7: continuous fast holds do not prevent a gap from being skipped', async () => {
   const { holder, worker, clock, state, written } = await sharedStream({
     onGap: 'skip',
     gap: { timeout: '3s' },
@@ -215,7 +215,7 @@ test('F7: steady holds do not keep a gap from being skipped', async () => {
   assert.deepEqual([written.slice(0, 2), state().last], [[10, 11], 19]);
 });
 
-test('F7: a hold that lands on a blocked stream does not leave it on the list of the sweep', async () => {
+test('F7: the sweep clears the due time that a fast hold set on a blocked stream', async () => {
   const { holder, worker, state, stored } = await sharedStream();
   const handler: Handler = async () => deadLetter(new Error('poison'));
   assert.equal(kindOf(await holder(() => worker({ handler }).deliver(1)).deliver(2)), 'ack held');
@@ -223,7 +223,7 @@ test('F7: a hold that lands on a blocked stream does not leave it on the list of
   assert.deepEqual([state().blocked !== null, state().readyAt, stored()], [true, null, [3, [1, 2, 9]]]);
 });
 
-test('F8: a message in the payload store takes the conditional write', async () => {
+test('F8: a message in the payload store is held with a conditional write instead of a fast hold', async () => {
   const { holder, stored, written } = await sharedStream({ maxHeldBytes: 1, payloads: memoryPayloads() });
   assert.equal(kindOf(await holder().deliver(2)), 'ack held');
   assert.deepEqual([written, stored()], [[], [2, [2, 9]]]);

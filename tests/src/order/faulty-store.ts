@@ -1,6 +1,6 @@
 /**
- * The stream store as a process sees it: each method is a request, and so are the reads inside a transaction. A commit
- * inside a transaction goes wrong with the transaction as a whole.
+ * Wraps the stream store so that each call is a request that can fail, including the reads inside a transaction. A
+ * commit inside a transaction only fails with the whole transaction.
  */
 import { storeUnavailable } from '#shared/core/errors.ts';
 import type { StreamAdmin, StreamStore } from '#shared/order/stream-store.ts';
@@ -10,7 +10,7 @@ import { through } from '#shared/fixtures/through.ts';
 export type Store = StreamStore & StreamAdmin;
 type Method = Exclude<keyof Store, 'maxHeldBytes'>;
 
-/** The other ports for which a consumer waits: its payload store, its outbox and its topics. */
+/** The store's methods, and the requests to the payload store, the outbox and the topics. */
 export type Request = Method | 'put' | 'get' | 'done' | 'republish' | 'dead letter' | 'publish';
 export type Call = Process<Request>['call'];
 

@@ -1,6 +1,6 @@
 /**
- * Documents of another format, or that another program has written to: the store guesses nothing, and hides no other
- * document.
+ * Tests documents that have another format or were modified by another program. The store must reject them without
+ * guessing, and must still return the other documents.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -17,7 +17,7 @@ import { refusal } from '#shared/fixtures/refusal.ts';
 const FRESH = freshStream(1);
 
 for (const [name, open] of firestoreServers('off')) {
-  suite(`the format of streams on ${name}`, () => {
+  suite(`the stored stream format on ${name}`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();
@@ -29,7 +29,7 @@ for (const [name, open] of firestoreServers('off')) {
       create(ref: StreamRef, fields: StreamFields, held?: readonly HeldMessage[]): Promise<unknown>;
       document(kind: 'streams' | 'held'): Promise<DocumentReference>;
     }>;
-    /** In a collection of its own, so that a query of the group finds nothing else. */
+    /** Uses a separate collection, so that a collection group query finds only this test's documents. */
     function made(): Made {
       const collection = `order-${randomUUID()}`;
       const store = firestoreStreams(opened.firestore, { collection });
@@ -44,7 +44,7 @@ for (const [name, open] of firestoreServers('off')) {
       };
     }
 
-    test('uncounted failures and the last error are stored in optional fields of the same format version', async () => {
+    test('uncounted failures and the last error are stored without a new format version', async () => {
       const { store, create, document } = made();
       const [ref, uncounted] = [newStream('failing'), { number: 1, failures: 4 }];
       const lastError = { number: 1, code: 'SLOW', text: 'No response.' };
@@ -53,7 +53,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.equal((await (await document('streams')).get()).get('v'), 3);
     });
 
-    test('a stream in an older or newer format is answered with its error, and does not hide the others', async () => {
+    test('a stream in another format version is UNREADABLE_STATE, and list still returns other streams', async () => {
       for (const v of [1, 2, 99, '3', null]) {
         const { store, create, document } = made();
         const ref = newStream('old');
@@ -78,7 +78,7 @@ for (const [name, open] of firestoreServers('off')) {
       }
     });
 
-    test('a stream that another program has written to is refused as a whole', async () => {
+    test('read rejects a stream document with an invalid field as UNREADABLE_STATE', async () => {
       const wrongs: Record<string, unknown>[] = [
         { last: '4' },
         { last: null },
@@ -115,7 +115,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.equal((await store.read(ref)).state?.last, 1);
     });
 
-    test('a held message of another format, or that was written to, is refused', async () => {
+    test('a held message with another format or an invalid field is UNREADABLE_STATE', async () => {
       const { store, create, document } = made();
       const ref = newStream();
       await create(ref, { held: 1 }, [heldAs(2)]);
@@ -135,7 +135,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.deepEqual(await store.held(ref, 1, 9), [heldAs(2)]);
     });
 
-    test('a document under another stream’s name is reported, and takes no number of that stream', async () => {
+    test('list reports a document whose key or source does not match its ID as UNREADABLE_STATE', async () => {
       for (const wrong of [{ key: 'another' }, { source: 'another' }]) {
         const { store, create, document } = made();
         const ref = newStream();
@@ -146,7 +146,7 @@ for (const [name, open] of firestoreServers('off')) {
       }
     });
 
-    test('a page that no list has answered is refused', async () => {
+    test('list rejects an invalid page token', async () => {
       const { store } = made();
       for (const after of ['x', '', '["a/b"]', '["", "a/b"]', '["a"]']) {
         const token = Buffer.from(after).toString('base64url');

@@ -1,5 +1,5 @@
 /**
- * The contracts on Firestore: on the local stack's server, and on the one that TEST_FIRESTORE_EMULATOR_HOST names.
+ * Runs the ordering contracts on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if it is set.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -46,9 +46,8 @@ for (const [name, open] of firestoreServers('off')) {
     });
     after(() => opened.close());
 
-    test('a transaction reads inside itself what it decides by: the document, and the first held messages', async () => {
-      // A server that locks documents exclusively would hide a read outside of the transaction: only this test would
-      // notice.
+    test('transact reads the stream document and the held messages inside the transaction', async () => {
+      // Exclusive document locks on the server would hide a read outside the transaction. Only this test detects it.
       const store = firestoreStreams(opened.firestore);
       const ref = newStream();
       await store.commit(ref, NEW, { patch: patchOf({ readyAt: 1 }) });
@@ -61,7 +60,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.deepEqual(reads(), ['batchGetDocuments in', 'runQuery in']);
     });
 
-    test('a message in turn costs two writes and no read, and one ahead of its turn two writes', async () => {
+    test('an in-order message costs two writes and no read, and an early message costs two writes', async () => {
       const streams = orderedDelivery(firestoreStreams(opened.firestore));
       const chain = compose(async () => ack(), [streams.middleware]);
       const context = contextFor(randomUUID());
@@ -75,7 +74,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.equal(held().writes, 4);
     });
 
-    test('a commit is one write for the document and each message, and nothing else', async () => {
+    test('a commit costs one write for the stream document and one for each created or removed message', async () => {
       const store = firestoreStreams(opened.firestore);
       const ref = newStream();
       const version = await store.commit(ref, NEW, { patch: patchOf({}), create: [2, 3].map(heldAs) });
@@ -85,7 +84,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.deepEqual(counted(), { reads: 0, writes: 3 });
     });
 
-    test('a process whose clock is behind, or jumps, finds what is due on the server’s clock', async () => {
+    test("list finds due streams by the server's clock, even if the local clock is wrong or jumps", async () => {
       let behindMs = 3_600_000;
       const clock = { ...systemClock(), now: () => Date.now() - behindMs };
       const store = firestoreStreams(opened.firestore, { clock, collection: `order-${randomUUID()}` });
@@ -99,7 +98,7 @@ for (const [name, open] of firestoreServers('off')) {
       }
     });
 
-    test('a list of a state that no stream is in costs one query, not one for each shard', async () => {
+    test('list uses one query instead of one per shard if no stream is due', async () => {
       const store = firestoreStreams(opened.firestore, { collection: `idle-${randomUUID()}` });
       const ref = newStream();
       await store.commit(ref, NEW, { patch: patchOf({ readyAt: null }) });
@@ -108,7 +107,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.equal(reads().length, 1);
     });
 
-    test('times are spread over all shards, and a store finds what more or fewer shards have written', async () => {
+    test('due times are spread over all shards, and list works after the shard count changes', async () => {
       const collection = `order-${randomUUID()}`;
       const [few, many] = [2, 16].map((shards) => firestoreStreams(opened.firestore, { collection, shards }));
       const { consumer, source } = newStream();
@@ -148,12 +147,13 @@ for (const [name, open] of firestoreServers('off')) {
   });
 }
 
-test('a server that is down gives STORE_UNAVAILABLE in time, and works once it is up', async () => {
+test('every store call fails with STORE_UNAVAILABLE while the server is down, and recovers afterwards', async () => {
   const port = await freePort();
   const firestore = clientOf(`127.0.0.1:${port}`);
   const transactions = followTransactions(firestore);
   const reads = followReads(firestore);
-  // Ahead of the server's: a list whose answer is late would take this clock for one that is behind, and ask again.
+  // The clock is ahead of the server's. Otherwise a late `list` response would make the clock appear behind and cause a
+  // second query.
   const clock = { ...systemClock(), now: () => Date.now() + 3_600_000 };
   const store = firestoreStreams(firestore, { callTimeout: '300ms', transactionTimeout: '400ms', clock });
   const ref = newStream();
@@ -171,7 +171,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time, and works once it i
     assert.deepEqual(new Set(codes), new Set(['STORE_UNAVAILABLE']));
   };
   assert.ok((await turnsDuring(all)) < 5_000);
-  // A client that is closed while it still retries has an unhandled rejection of its own: first it gets its answers.
+  // Closing the client while it still retries causes an unhandled rejection, so let its requests finish first.
   const server = await startFirestore({ port, clock: systemClock() });
   const { state } = await firestoreStreams(firestore, { callTimeout: '30s' }).read(ref);
   assert.equal(state?.epoch ?? null, null);
@@ -180,7 +180,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time, and works once it i
   await server.close();
 });
 
-test('a transaction that was abandoned sends nothing more', async () => {
+test('a transaction that has timed out sends no more commits', async () => {
   const { firestore, close } = await onLocalStack('off');
   const transactions = followTransactions(firestore);
   const client = firestore as unknown as {
@@ -204,7 +204,7 @@ test('a transaction that was abandoned sends nothing more', async () => {
   }
 });
 
-test('W11: a commit that was applied although its reply was lost is refused as a repeat, and shows its ID', async () => {
+test('W11: a commit whose reply was lost is applied once and can be recognized by its commit ID', async () => {
   const { firestore, close } = await onLocalStack('off');
   type Call = (method: string, ...rest: unknown[]) => Promise<unknown>;
   const client = firestore as unknown as { request: Call };
@@ -225,7 +225,7 @@ test('W11: a commit that was applied although its reply was lost is refused as a
     assert.ok(version === undefined || version === 'unknown', 'the client repeats by itself, or stops');
     assert.equal((await store.read(ref)).state?.commit, patch.commit);
     sent = 0;
-    // A transaction whose commit was applied runs its work again, which finds its own ID.
+    // The transaction is retried although its commit was applied. The second run finds its own commit ID.
     const mine = patchOf({ last: 2 });
     const runs: boolean[] = [];
     await store.transact(ref, async ({ read, commit }) => {
@@ -239,7 +239,7 @@ test('W11: a commit that was applied although its reply was lost is refused as a
   }
 });
 
-test('invalid settings are refused by name', async () => {
+test('firestoreStreams rejects invalid options and names them in the error', async () => {
   const firestore = clientOf('127.0.0.1:1');
   assert.throws(() => firestoreStreams(firestore, { maxAttempts: 0 }), /maxAttempts is 0/);
   for (const shards of [0, 1.5, 101, '4' as never]) {
@@ -262,7 +262,7 @@ const contextFor = (consumer: string): Context => ({
   log: silent,
 });
 
-/** Every transaction that the client runs, also those that their caller has abandoned. */
+/** Records every transaction that the client runs, including abandoned transactions. */
 function followTransactions(firestore: Firestore): readonly Promise<unknown>[] {
   const running: Promise<unknown>[] = [];
   const run = firestore.runTransaction.bind(firestore);
@@ -274,7 +274,7 @@ function followTransactions(firestore: Firestore): readonly Promise<unknown>[] {
   return running;
 }
 
-/** The reads that the client sends from now on, and whether each is in a transaction or beside one. */
+/** Records the client's reads from now on, and whether each is inside a transaction. */
 function readsOf(firestore: Firestore): () => readonly string[] {
   type Body = Readonly<{ transaction?: unknown; newTransaction?: unknown }>;
   type Call = (method: string, bidirectional: boolean, body: Body, ...rest: unknown[]) => Promise<unknown>;

@@ -1,6 +1,6 @@
 /**
- * Numbers that never come, with processes that work on the stream at the same time: nothing that comes in time is
- * skipped, and what comes late is a dead letter.
+ * Tests gaps while processes deliver messages to the stream. A message that arrives in time is never skipped, and a
+ * late message becomes a dead letter.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +13,7 @@ import { type Bench, bench, CONSUMER, kindOf, LEASE_MS, SOURCE } from './bench.t
 
 const MINUTE = 60_000;
 
-/** An outbox that has the numbers that it is asked for, as often as `answers` says. */
+/** A fake outbox that returns the next entry of `answers` for each republish request. */
 function outboxOf(...answers: readonly (readonly number[])[]) {
   const asked: string[] = [];
   const left = [...answers];
@@ -26,7 +26,7 @@ function outboxOf(...answers: readonly (readonly number[])[]) {
   return { asked, repair };
 }
 
-/** 1 is done, 5 and 6 wait for 2 to 4. */
+/** Creates a stream in which message 1 is done, and messages 5 and 6 wait for 2 to 4. */
 async function withGap({ gap, ...options }: Pick<StreamOptions, 'onGap' | 'gap'>): Promise<Bench> {
   const made = bench({ ...options, gap: { timeout: '2m', ...gap } });
   const { deliver } = made.worker();
@@ -34,7 +34,7 @@ async function withGap({ gap, ...options }: Pick<StreamOptions, 'onGap' | 'gap'>
   return made;
 }
 
-test('B15: a gap is skipped after its time, not before; what waits runs, what comes late is a dead letter', async () => {
+test('B15: a gap is skipped after its timeout, and its missing messages become late arrivals', async () => {
   const { clock, worker, runs, state, heldNumbers } = await withGap({ onGap: 'skip' });
   const { sweep, deliver } = worker();
   await clock.advance(2 * MINUTE - 1);
@@ -56,7 +56,7 @@ test('B15: a gap is skipped after its time, not before; what waits runs, what co
   assert.equal(kindOf(await deliver(7)), 'ack handled');
 });
 
-test('B15: by default a gap is waited for without end, and is visible', async () => {
+test('B15: by default a stream waits for a gap indefinitely, and inspect reports the gap', async () => {
   const { clock, worker, state } = await withGap({});
   for (let round = 0; round < 5; round += 1) {
     await clock.advance(60 * MINUTE);
@@ -69,7 +69,7 @@ test('B15: by default a gap is waited for without end, and is visible', async ()
   );
 });
 
-test('numbers that the outbox has are published again, and then have their time to come', async () => {
+test('missing messages are republished from the outbox and run if they arrive in time', async () => {
   const { asked, repair } = outboxOf([2, 3, 4]);
   const { clock, worker, runs, state } = await withGap({ onGap: 'skip', gap: { repair } });
   const { sweep, deliver } = worker();
@@ -80,7 +80,7 @@ test('numbers that the outbox has are published again, and then have their time 
   assert.deepEqual([runs.map((run) => run[0]).join(''), state().last, state().skipped], ['123456', 6, []]);
 });
 
-test('a gap that closes in part is another gap, with a time of its own', async () => {
+test('the gap timeout restarts when part of the gap is filled', async () => {
   const { clock, worker, state } = await withGap({ onGap: 'skip' });
   await clock.advance(MINUTE);
   await worker().deliver(2);
@@ -90,7 +90,7 @@ test('a gap that closes in part is another gap, with a time of its own', async (
   assert.deepEqual([(await worker().sweep()).skipped, state().last], [2, 6]);
 });
 
-test('a skip whose reply is lost, and two sweeps at once, skip once', async () => {
+test('a gap is skipped once, even with concurrent sweeps and a lost commit reply', async () => {
   for (const kind of ['reply lost', 'repeated'] as const) {
     const { clock, worker, state, runs } = await withGap({ onGap: 'skip' });
     await clock.advance(2 * MINUTE);
@@ -100,7 +100,7 @@ test('a skip whose reply is lost, and two sweeps at once, skip once', async () =
   }
 });
 
-test('a gap that closes, or whose number has started, between the look and the skip is not skipped', async () => {
+test("a gap is not skipped if its first message starts between the sweep's read and commit", async () => {
   for (const takesMs of [0, 5_000]) {
     const { clock, worker, runs, state } = await withGap({ onGap: 'skip' });
     await clock.advance(2 * MINUTE);
@@ -118,7 +118,7 @@ test('a gap that closes, or whose number has started, between the look and the s
   }
 });
 
-test('a number that is skipped while a stalled run of it fails is late, and is not acknowledged', async () => {
+test('a stalled delivery is not acknowledged if its message was skipped in the meantime', async () => {
   const { clock, worker, state } = bench({ onGap: 'skip', gap: { timeout: '1m' } });
   const handler = async (): Promise<Outcome> => retry(new Error('down'));
   const stalls = worker({ handler, faults: { 'commit 1': { kind: 'none', beforeMs: 3 * MINUTE } } });
@@ -135,7 +135,7 @@ test('a number that is skipped while a stalled run of it fails is late, and is n
   assert.equal(state().last, 2);
 });
 
-test('a sweep that dies between the skip and the visit leaves a stream that is due', async () => {
+test('the next sweep runs the held messages if a sweep crashes right after skipping a gap', async () => {
   const { clock, worker, state } = await withGap({ onGap: 'skip' });
   await clock.advance(2 * MINUTE);
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).sweep();
@@ -144,7 +144,7 @@ test('a sweep that dies between the skip and the visit leaves a stream that is d
   assert.equal(state().last, 6);
 });
 
-test('blocked streams are left alone, however long something waits behind them', async () => {
+test('the sweep neither repairs nor skips a gap in a blocked stream', async () => {
   const { repair, asked } = outboxOf();
   const made = bench({ onGap: 'skip', gap: { timeout: '1m', repair } });
   const { clock, worker, state } = made;
@@ -164,7 +164,7 @@ test('blocked streams are left alone, however long something waits behind them',
   assert.deepEqual([state().last, state().blocked?.code, state().waitingSince, asked], [0, 'BAD', null, []]);
 });
 
-test('a next message that fails behind a gap that is over is no gap', async () => {
+test('a message that has arrived but keeps failing is not skipped as a gap', async () => {
   const { clock, worker, state } = await withGap({ onGap: 'skip' });
   const { deliver, sweep } = worker({ handler: async () => Promise.reject(new Error('down')) });
   await deliver(2);
@@ -173,7 +173,7 @@ test('a next message that fails behind a gap that is over is no gap', async () =
   assert.deepEqual([state().last, state().attempts, state().skipped], [1, 2, []]);
 });
 
-test('a stream whose next message has come and fails waits for no number, in whatever order the others come', async () => {
+test('a stream whose next message is failing is not counted as waiting, in any arrival order', async () => {
   for (const order of [
     [1, 2, 3],
     [3, 1, 2],
@@ -186,12 +186,12 @@ test('a stream whose next message has come and fails waits for no number, in wha
         attributes['sequence'] === '2' ? Promise.reject(new Error('down')) : ack(),
     });
     for (const number of order) await deliver(number);
-    // The sweep takes what it reports as an old gap from the streams that wait.
+    // The sweep reports old gaps from the list of waiting streams.
     assert.deepEqual([state().attempts, await store.count(CONSUMER, 'waiting')], [1, 0], String(order));
   }
 });
 
-test('gaps of more streams than one page holds are all handled', async () => {
+test('one sweep skips the gaps of more streams than fit in one page', async () => {
   const { clock, worker, state } = bench({ onGap: 'skip', gap: { timeout: '1m' } });
   const { deliver, sweep } = worker({ handler: async () => ack() });
   for (let key = 0; key < 230; key += 1) await deliver(2, { key: `k${key}` });

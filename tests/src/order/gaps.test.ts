@@ -1,6 +1,7 @@
 /**
- * Numbers that never come, by sweeps alone over streams that the test writes: asked of the publisher's outbox, then waited
- * for or skipped. Without an answer nothing is decided. With deliveries beside them: gaps-delivery.test.ts.
+ * Tests how sweeps handle gaps in streams that the test writes directly. The sweep asks the publisher's outbox for the
+ * missing messages, and then waits or skips. It decides nothing if the outbox fails. gaps-delivery.test.ts covers gaps
+ * with concurrent deliveries.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +17,7 @@ import { type Visiting, visiting } from './visiting.ts';
 const MINUTE = 60_000;
 const NOTHING = { due: 0, done: 0, isWhole: true, drained: 0, failed: 0, repaired: 0, skipped: 0 };
 
-/** An outbox that answers with what `answers` gives, one after the other, and then with nothing. */
+/** A fake outbox that returns or throws the entries of `answers` in order, and then returns empty lists. */
 function outboxOf(...answers: readonly (readonly number[] | Error)[]) {
   const asked: string[] = [];
   const left = [...answers];
@@ -33,7 +34,7 @@ function outboxOf(...answers: readonly (readonly number[] | Error)[]) {
 
 type Gapped = Visiting & Readonly<{ ref: StreamRef; state(): StreamState }>;
 
-/** 1 is done, 5 and 6 wait for 2 to 4 from now on. */
+/** Creates a stream in which message 1 is done, and messages 5 and 6 start waiting for 2 to 4. */
 async function withGap(
   options: StreamOptions,
   fields: StreamFields = {},
@@ -50,7 +51,7 @@ async function withGap(
   return { ...bed, ref, state: () => bed.store.stateOf(ref) ?? assert.fail('no stream') };
 }
 
-test('B15: a gap is skipped after its time, not before, and what waits behind it runs in the same sweep', async () => {
+test('B15: a gap is skipped after its timeout, and the held messages run in the same sweep', async () => {
   const { clock, sweep, context, runs, state, lines } = await withGap({ onGap: 'skip' });
   await clock.advance(2 * MINUTE - 1);
   assert.deepEqual(await sweep(context()), NOTHING);
@@ -62,7 +63,7 @@ test('B15: a gap is skipped after its time, not before, and what waits behind it
   assert.deepEqual([told?.level, told?.['from'], told?.['to'], told?.['numbers']], ['error', 2, 4, 3]);
 });
 
-test('B15: by default a gap is waited for without end, and stays visible', async () => {
+test('B15: by default a stream waits for a gap indefinitely and keeps its waitingSince time', async () => {
   const { clock, sweep, context, state } = await withGap({});
   const since = state().waitingSince;
   for (let round = 0; round < 5; round += 1) {
@@ -72,7 +73,7 @@ test('B15: by default a gap is waited for without end, and stays visible', async
   assert.deepEqual([state().last, state().waitingSince], [1, since]);
 });
 
-test('numbers that the outbox has are published again, and then have their time to come', async () => {
+test('the gap timeout restarts after the outbox republishes the missing messages', async () => {
   const { asked, repair } = outboxOf([2, 3, 4]);
   const { clock, sweep, context, state } = await withGap({ onGap: 'skip', gap: { repair } });
   await clock.advance(2 * MINUTE);
@@ -86,7 +87,7 @@ test('numbers that the outbox has are published again, and then have their time 
   assert.deepEqual([(await sweep(context())).skipped, asked.length, state().last], [3, 1, 6]);
 });
 
-test('numbers that the outbox never had are skipped at once, or waited for', async () => {
+test('if the outbox lacks the missing messages, the sweep skips or waits according to onGap', async () => {
   const never = outboxOf([]);
   const skips = await withGap({ onGap: 'skip', gap: { repair: never.repair } });
   await skips.clock.advance(2 * MINUTE);
@@ -100,7 +101,7 @@ test('numbers that the outbox never had are skipped at once, or waited for', asy
   assert.deepEqual([waits.asked.length, bed.state().last], [4, 1], 'asked once in each two minutes');
 });
 
-test('an outbox that does not answer decides nothing', async () => {
+test('the sweep does not skip a gap while the outbox is unavailable', async () => {
   const down = new TransientError('STORE_UNAVAILABLE', 'down');
   const { asked, repair } = outboxOf(down, down, []);
   const { clock, sweep, context, state } = await withGap({ onGap: 'skip', gap: { repair } });
@@ -110,20 +111,20 @@ test('an outbox that does not answer decides nothing', async () => {
   assert.deepEqual([(await sweep(context())).skipped, asked.length], [3, 3]);
 });
 
-test('a gap of another `last` is another gap, with a time of its own', async () => {
+test('the sweep ignores a waitingSince time that belongs to an earlier gap', async () => {
   const { clock, sweep, context } = await withGap({ onGap: 'skip' }, { gapAt: 0 });
   await clock.advance(60 * MINUTE);
   assert.deepEqual(await sweep(context()), NOTHING);
 });
 
-test('a decision about a gap is not applied to another gap that has taken its place meanwhile', async () => {
+test('the sweep does not apply a repair result to a new gap that replaced the original gap', async () => {
   for (const policy of ['skip', 'wait'] as const) {
     const asked: string[] = [];
     const repair: GapRepair = {
       async republish(key, { from, to }) {
         asked.push(`${key} ${from}-${to}`);
         if (from !== 2) return [];
-        // 2 and 3 come while the outbox is asked, and 4 has been missing for long enough by itself.
+        // Messages 2 and 3 arrive during the outbox request. The remaining gap at 4 is also past its timeout.
         const { version } = await bed.store.read(bed.ref);
         const fields = { last: 3, recentHashes: ['x', 'y', 'z'], gapAt: 3 };
         await bed.store.commit(bed.ref, { version, state: bed.state() }, { patch: patchOf(fields) });
@@ -139,7 +140,7 @@ test('a decision about a gap is not applied to another gap that has taken its pl
   }
 });
 
-test('a stream that is due, blocked, leased, or waits for its next try has no gap to skip', async () => {
+test('the sweep does not skip a gap in a stream that is blocked, leased or waiting to retry', async () => {
   const { repair, asked } = outboxOf();
   for (const fields of [
     { readyAt: 9e12 },
@@ -153,7 +154,7 @@ test('a stream that is due, blocked, leased, or waits for its next try has no ga
   }
 });
 
-test('a skip whose reply is lost, and two sweeps at once, skip once', async () => {
+test('a gap is skipped once, even with concurrent sweeps and a lost commit reply', async () => {
   const losing = (store: MemoryStreams): MemoryStreams => ({
     ...store,
     async commit(...given) {
@@ -171,7 +172,7 @@ test('a skip whose reply is lost, and two sweeps at once, skip once', async () =
   }
 });
 
-test('a gap that closes, or whose number has started, between the look and the skip is not skipped', async () => {
+test("a gap is not skipped if it closes or is leased between the sweep's read and commit", async () => {
   for (const change of [
     { last: 2, waitingSince: null, gapAt: null },
     { lease: { owner: 'other', lengthMs: 60_000, to: 1 }, readyAt: 9e12 },
@@ -195,7 +196,7 @@ test('a gap that closes, or whose number has started, between the look and the s
   }
 });
 
-test('gaps of more streams than one page holds are all handled, and one that fails starves no other', async () => {
+test('one sweep handles several pages of gaps and continues after streams that fail', async () => {
   const bad = new Set(['k0', 'k1', 'k2']);
   const wrap = (store: MemoryStreams): MemoryStreams => ({
     ...store,
@@ -212,7 +213,7 @@ test('gaps of more streams than one page holds are all handled, and one that fai
   assert.deepEqual([skipped, failed, drained], [227, 3, 227]);
 });
 
-test('numbers older than the consumer are skipped without an alarm, and never published again', async () => {
+test('messages older than the consumer are skipped with an info log and are not republished', async () => {
   const { asked, repair } = outboxOf();
   const start = { read: async () => ({ next: 12, epoch: 'e' }) };
   const opening = { last: 0, recentHashes: [], gapAt: 0, opening: 12 };

@@ -15,7 +15,7 @@ async function deliverAll({ deliver }: Worker, numbers: readonly number[]): Prom
   return kinds;
 }
 
-/** Fails `times` times for one number, with what `outcome` makes. */
+/** Creates a handler that returns `outcome()` for the first `times` calls with one sequence number. */
 const failing =
   (number: number, times: number, outcome: () => Outcome): Handler =>
   async (message) => {
@@ -31,7 +31,7 @@ test('a message without a sequence passes through untouched', async () => {
   assert.deepEqual(outcome, ack('duplicate'));
 });
 
-test('numbers run in their order whatever the order they come in, and duplicates are stale', async () => {
+test('messages run in sequence order for any arrival order, and duplicates are acked as stale', async () => {
   const { worker, runs, state, heldNumbers } = bench();
   const kinds = await deliverAll(worker(), [3, 5, 1, 2, 2, 4, 1, 7]);
   assert.deepEqual(
@@ -43,14 +43,14 @@ test('numbers run in their order whatever the order they come in, and duplicates
   assert.deepEqual([state().last, state().lease, heldNumbers()], [5, null, [7]]);
 });
 
-test('B18: redelivered numbers that are done never run again', async () => {
+test('B18: a completed message does not run again when it is redelivered', async () => {
   const { worker, runs } = bench();
   await deliverAll(worker(), [1, 2, 3]);
   assert.deepEqual(await deliverAll(worker(), [1, 2, 3]), ['ack stale', 'ack stale', 'ack stale']);
   assert.equal(runs.length, 3);
 });
 
-test('a number that fails is tried again after 1, 2, 4, … seconds up to a minute', async () => {
+test('a failing message is retried with a backoff that doubles from one second to one minute', async () => {
   const { clock, worker, state, wakes } = bench();
   const { deliver, sweep } = worker({ handler: failing(1, 9, () => retry(new Error('down'))) });
   await deliver(1);
@@ -67,7 +67,7 @@ test('a number that fails is tried again after 1, 2, 4, … seconds up to a minu
   assert.deepEqual([state().last, wakes.length], [1, 9]);
 });
 
-test('a handler that asks for a longer pause gets it', async () => {
+test('a handler can request a retry delay that is longer than the backoff', async () => {
   const { clock, worker, state } = bench();
   const busy = new TransientError('BUSY', 'busy', { retryAfterMs: 30_000 });
   await worker({ handler: failing(1, 1, () => retry(busy)) }).deliver(1);
@@ -76,7 +76,7 @@ test('a handler that asks for a longer pause gets it', async () => {
   assert.equal(state('j').nextTryAt, clock.now() + 120_000);
 });
 
-test('a number that failed is held, and does not depend on redeliveries', async () => {
+test('a failed message is held and retried by the sweep without a redelivery', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const { deliver, sweep } = worker({ handler: failing(1, 1, () => retry(new Error('once'))) });
   assert.equal(kindOf(await deliver(1)), 'ack held');
@@ -86,7 +86,7 @@ test('a number that failed is held, and does not depend on redeliveries', async 
   assert.deepEqual([runs.length, state().last, heldNumbers()], [2, 1, []]);
 });
 
-test('a number that failed is a retry when holding it is not confirmed', async () => {
+test('a failed message returns retry if the commit that holds it is not confirmed', async () => {
   const { worker, runs } = bench();
   const lost = { kind: 'refused' } as const;
   const handler = failing(1, 1, () => retry(new Error('once')));
@@ -98,7 +98,7 @@ test('a number that failed is a retry when holding it is not confirmed', async (
   assert.equal(runs.length, 1);
 });
 
-test('a message too large to be held is a retry: ahead of its turn, and after a number that failed', async () => {
+test('an early or failed message returns retry if it is too large to hold', async () => {
   const { worker, state, heldNumbers } = bench({ maxHeldBytes: 1_000 });
   const large = { content: 'x'.repeat(2_000) };
   const { deliver } = worker({ handler: failing(1, 1, () => retry(new Error('once'))) });
@@ -109,7 +109,7 @@ test('a message too large to be held is a retry: ahead of its turn, and after a 
   assert.equal(kindOf(await deliver(2, large)), 'ack handled');
 });
 
-test('failures of held numbers never cost the delivery that drained them', async () => {
+test('a delivery is acked even if a held message that runs after it fails', async () => {
   const { worker, state, runs } = bench();
   const { deliver } = worker({ handler: failing(3, 1, () => retry(new Error('once'))) });
   await deliver(2);
@@ -118,7 +118,7 @@ test('failures of held numbers never cost the delivery that drained them', async
   assert.deepEqual([runs.length, state().last, state().attempts], [3, 2, 1]);
 });
 
-test('a lost reply inside a drain neither repeats a number nor loses the lease', async () => {
+test('a lost commit reply while held messages run neither repeats a message nor loses the lease', async () => {
   for (const fault of ['reply lost', 'repeated'] as const) {
     const { clock, worker, runs, state, heldNumbers } = bench();
     const faults = {
@@ -133,14 +133,14 @@ test('a lost reply inside a drain neither repeats a number nor loses the lease',
   }
 });
 
-test('a lost reply to the start of a batch is recognised', async () => {
+test('a message runs once if the commit that starts its batch is repeated', async () => {
   const { worker, runs, state } = bench();
   const one = worker({ faults: { 'commit 1': { kind: 'repeated' } } });
   assert.equal(kindOf(await one.deliver(1)), 'ack handled');
   assert.deepEqual([runs.length, state().last], [1, 1]);
 });
 
-test('a stale delivery continues a stream that was left with work that is due', async () => {
+test('a stale delivery runs the held messages that are due in its stream', async () => {
   const { clock, worker, state, store } = bench();
   await deliverAll(worker(), [1, 3]);
   const ref = REF;
@@ -156,7 +156,7 @@ test('a stale delivery continues a stream that was left with work that is due', 
   assert.deepEqual([state().last, state().readyAt], [3, null]);
 });
 
-test('a sweep leaves a live lease alone even when its stream looks due', async () => {
+test('a sweep does not take over a live lease, even if its stream is due', async () => {
   const { clock, worker, store } = bench();
   const ref = REF;
   const lease = { owner: 'another', lengthMs: LEASE_MS, to: 1 };
@@ -176,7 +176,7 @@ test('a sweep leaves a live lease alone even when its stream looks due', async (
   });
 });
 
-test('a drain ends after half of the delivery’s time and leaves the rest to a wake-up', async () => {
+test("held messages run for half of the delivery's time limit, and a wake-up is requested for the rest", async () => {
   const { clock, worker, state, wakes } = bench();
   const slow: Handler = async () => {
     await sleep(clock, 7_000);
@@ -192,7 +192,7 @@ test('a drain ends after half of the delivery’s time and leaves the rest to a 
   assert.deepEqual([state().last, state().readyAt], [10, null]);
 });
 
-test('every lease has a larger fencing token, and what was held runs under the source it came through', async () => {
+test('each lease has a larger fencing token, and held messages keep their source subscription', async () => {
   const { worker, contexts, clock } = bench();
   await deliverAll(worker(), [1, 3, 2]);
   const tokens = contexts.map(({ fencingToken }) => BigInt(fencingToken ?? 0));
@@ -204,7 +204,7 @@ test('every lease has a larger fencing token, and what was held runs under the s
   );
 });
 
-test('a handler that ignores its signal is abandoned, and nothing is written for it', async () => {
+test('a handler that ignores its abort signal is abandoned, and its message is not marked done', async () => {
   const { clock, worker, state, contexts } = bench();
   const deaf = worker({
     handler: async () => {
@@ -218,7 +218,7 @@ test('a handler that ignores its signal is abandoned, and nothing is written for
   assert.deepEqual([state().last, state().run?.number], [0, 1]);
 });
 
-test('an outcome with messages that no stage inside publishes loses nothing, and counts as no failure of the message', async () => {
+test('an ack with unpublished outgoing messages holds the message without using an attempt', async () => {
   const { worker, state } = bench();
   const outgoing = { topic: 't', data: Buffer.from('x'), attributes: {} };
   const { deliver } = worker({ handler: async () => ack('handled', [outgoing]) });
@@ -227,7 +227,7 @@ test('an outcome with messages that no stage inside publishes loses nothing, and
   assert.ok(state().nextTryAt > 0, 'it is tried again after a pause');
 });
 
-test('other content under a number that is done, or held, is a SEQUENCE_CONFLICT', async () => {
+test('different content for a completed or held sequence number is a SEQUENCE_CONFLICT', async () => {
   const { worker } = bench();
   const { deliver } = worker();
   await deliver(1);
@@ -242,7 +242,7 @@ test('other content under a number that is done, or held, is a SEQUENCE_CONFLICT
   assert.equal(kindOf(await deliver(1, { attributes: traced })), 'ack stale');
 });
 
-test('the first epoch of a stream is kept, and another one is an EPOCH_MISMATCH', async () => {
+test('a stream keeps its first epoch, and a message with another epoch is an EPOCH_MISMATCH', async () => {
   const { worker, state } = bench();
   const { deliver } = worker();
   const epoch = (sequenceEpoch: string) => ({ attributes: { sequenceEpoch } });
@@ -259,7 +259,7 @@ test('the first epoch of a stream is kept, and another one is an EPOCH_MISMATCH'
   assert.equal(state('j').epoch, 'e');
 });
 
-test('B15: a number that never comes is a visible gap, and what waits costs no further reads', async () => {
+test('B15: a missing message is recorded as a gap, and later messages wait without extra reads', async () => {
   const { clock, worker, state, heldNumbers, runs } = bench();
   await deliverAll(worker(), [1, 3, 4]);
   const since = clock.now();
@@ -286,7 +286,7 @@ test('B15: a number that never comes is a visible gap, and what waits costs no f
   );
 });
 
-test('B15: a stream begins at 1 or at the configured number, never at the first one seen', async () => {
+test('B15: a stream starts at 1 or the configured number, not at the first number received', async () => {
   const first = bench();
   assert.equal(kindOf(await first.worker().deliver(57)), 'ack held');
   assert.deepEqual(first.runs, []);
@@ -309,13 +309,13 @@ test('B15: a message inside a range that was skipped is a LATE_ARRIVAL', async (
   assert.equal(kindOf(await deliver(5)), 'ack handled');
 });
 
-test('a number far beyond the last one is refused for good', async () => {
+test('a sequence number beyond maxAhead is dead-lettered as SEQUENCE_TOO_FAR_AHEAD', async () => {
   const { worker } = bench({ maxAhead: 10 });
   assert.equal(kindOf(await worker().deliver(10)), 'ack held');
   assert.equal(kindOf(await worker().deliver(11)), 'deadLetter SEQUENCE_TOO_FAR_AHEAD');
 });
 
-test('B03: the ordering key stands for an absent sequenceKey, and nothing needs it otherwise', async () => {
+test('B03: the ordering key identifies the stream if sequenceKey is absent', async () => {
   const { worker, state } = bench();
   await worker().deliver(1, { key: '', orderingKey: 'the message’s own' });
   assert.equal(state('the message’s own').last, 1);
@@ -337,7 +337,7 @@ test('B25: a message that was held reaches the handler byte for byte', async () 
   assert.deepEqual(seen[1], bytes);
 });
 
-test('a wake-up that throws costs nothing but time', async () => {
+test('a failed message is held even if the wake function throws', async () => {
   const wake = (): never => {
     throw new Error('no queue');
   };
@@ -347,7 +347,7 @@ test('a wake-up that throws costs nothing but time', async () => {
   assert.equal(state().attempts, 1);
 });
 
-test('invalid options are refused by name', () => {
+test('orderedDelivery rejects invalid options and names them in the error', () => {
   const { store, clock } = bench();
   const refused: StreamOptions[] = [
     { lease: '10ms' },

@@ -10,7 +10,7 @@ import { bench, kindOf, LEASE_MS } from './bench.ts';
 const diesAfter = { kind: 'crash', when: 'after' } as const;
 const diesBefore = { kind: 'crash', when: 'before' } as const;
 
-test('W1: a number held behind the lease of a process that died is found by the sweep', async () => {
+test("W1: the sweep runs a message that was held during a crashed process's lease", async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const [first, second] = [worker({ faults: { 'commit 1': diesAfter } }), worker()];
   void first.deliver(1);
@@ -23,7 +23,7 @@ test('W1: a number held behind the lease of a process that died is found by the 
   assert.deepEqual([runs, state().last, heldNumbers()], [['1:a'], 1, []]);
 });
 
-test('W2: a copy held while its number runs is found by the refused settlement, and removed with it', async () => {
+test('W2: a copy that is held while its message runs is removed when the message completes', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const slow = worker({ handler: after(clock, 900) });
   const running = slow.deliver(1);
@@ -34,7 +34,7 @@ test('W2: a copy held while its number runs is found by the refused settlement, 
   assert.deepEqual([runs, state().last, state().readyAt, heldNumbers()], [['1:a'], 1, null, []]);
 });
 
-test('W3: a second content under a held number that failed is a conflict, and the first one runs', async () => {
+test('W3: different content for a held, failed message is a conflict, and the original runs', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver, sweep } = worker({ handler: failing(1, '2:a') });
   assert.equal(kindOf(await deliver(2)), 'ack held');
@@ -46,7 +46,7 @@ test('W3: a second content under a held number that failed is a conflict, and th
   assert.deepEqual([runs, state().last], [['1:a', '2:a', '2:a'], 2]);
 });
 
-test('W3: the content that was started first keeps its number, though it was never held', async () => {
+test('W3: different content for a started message is a conflict, even if the message was never held', async () => {
   const { clock, worker, runs, state } = bench();
   void worker({ faults: { 'commit 2': diesBefore } }).deliver(1);
   await clock.advance(1_000);
@@ -56,13 +56,13 @@ test('W3: the content that was started first keeps its number, though it was nev
   await clock.advance(LEASE_MS);
   await sweep();
   assert.equal(kindOf(await deliver(1, other)), 'deadLetter SEQUENCE_CONFLICT');
-  // Its process died: it is held, and a visit starts it.
+  // The message is a suspect because its process crashed. It is held, and the sweep starts it.
   assert.equal(kindOf(await deliver(1)), 'ack held');
   await sweep();
   assert.deepEqual([runs, state().last, state().run], [['1:a', '1:a'], 1, null]);
 });
 
-test('W4: a number whose stream became idle before it was held runs instead of waiting for a visit', async () => {
+test('W4: a message runs immediately if its stream becomes idle before the hold commits', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const running = worker({ handler: after(clock, 900) }).deliver(1);
   const late = worker({ faults: { 'commit 1': { kind: 'none', beforeMs: 3_000 } } });
@@ -73,7 +73,7 @@ test('W4: a number whose stream became idle before it was held runs instead of w
   assert.deepEqual([runs, state().last, heldNumbers()], [['1:a', '2:a'], 2, []]);
 });
 
-test('W5: a hold that is applied after its number was done leaves no orphan', async () => {
+test('W5: a hold that arrives after its message has completed leaves no held copy', async () => {
   const { clock, worker, state, heldNumbers } = bench();
   const running = worker({ handler: after(clock, 900) }).deliver(1);
   await clock.advance(500);
@@ -86,7 +86,7 @@ test('W5: a hold that is applied after its number was done leaves no orphan', as
   assert.deepEqual([state().last, state().readyAt, heldNumbers()], [2, null, []]);
 });
 
-test('W6: a gap behind a takeover is visible, and keeps its age until it is another gap', async () => {
+test('W6: a gap is recorded after a takeover and keeps its age through later crashes', async () => {
   const { clock, worker, state, heldNumbers } = bench();
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(1);
   await clock.advance(1_000);
@@ -98,7 +98,7 @@ test('W6: a gap behind a takeover is visible, and keeps its age until it is anot
   const since = state().waitingSince;
   assert.deepEqual([state().last, state().gapAt, heldNumbers()], [1, 1, [3]]);
   assert.equal(since, clock.now());
-  // A process that takes the missing number and dies must not make the gap look young.
+  // A process that starts the missing message and crashes must not reset the gap's age.
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(2);
   await clock.advance(2 * LEASE_MS);
   await sweep();
@@ -108,7 +108,7 @@ test('W6: a gap behind a takeover is visible, and keeps its age until it is anot
   assert.deepEqual([state().last, state().waitingSince, heldNumbers()], [3, null, []]);
 });
 
-test('W7: a run that is aborted does not strand the copy that was held meanwhile', async () => {
+test('W7: the sweep runs a copy that was held during an aborted run', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const { deliver } = worker({ handler: untilAborted(clock) });
   const aborted = deliver(1);
@@ -149,7 +149,7 @@ test('W8: a failed run that lost its lease is not acknowledged', async () => {
   assert.deepEqual([state().last, heldNumbers()], [0, []]);
 });
 
-test('W8: a finished run whose number another process did meanwhile is acknowledged', async () => {
+test('W8: a run that lost its lease is acknowledged if another process completed its message', async () => {
   const { clock, worker, runs, state } = bench();
   const stalls = worker({ faults: { 'commit 2': { kind: 'none', beforeMs: 3 * LEASE_MS } } });
   const finished = stalls.deliver(1);
@@ -159,7 +159,7 @@ test('W8: a finished run whose number another process did meanwhile is acknowled
   await clock.advance(LEASE_MS);
   await sweep();
   assert.equal(state().last, 1);
-  // The next lease is that of another process: the late commit must not touch it.
+  // Another process holds the next lease, and the late commit must not change it.
   const next = worker({ handler: after(clock, 11_000) });
   await clock.advance(13_000);
   const second = next.deliver(2);
@@ -170,14 +170,14 @@ test('W8: a finished run whose number another process did meanwhile is acknowled
   assert.deepEqual([runs, state().last, state().lease], [['1:a', '1:a', '2:a'], 2, null]);
 });
 
-test('W8: a process whose lease was taken over writes nothing more, even where `last` has not moved', async () => {
+test('W8: a process cannot commit after its lease was taken over, even if `last` is unchanged', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const stalls = worker({ faults: { 'commit 3': { kind: 'none', beforeMs: LEASE_MS + 3_000 } } });
   await stalls.deliver(2);
   const draining = stalls.deliver(1);
   await clock.advance(LEASE_MS + 1_000);
   const { sweep } = worker({ handler: after(clock, 5_000) });
-  // The number after `last` is not held: its process died, as far as the sweep can see.
+  // The message after `last` is not held, so the sweep assumes that its process crashed.
   assert.equal((await clock.until(sweep())).done, 1);
   assert.equal(kindOf(await clock.until(draining)), 'retry LEASE_LOST');
   assert.deepEqual([runs, state().last, heldNumbers()], [['1:a', '2:a'], 0, [2]]);
@@ -186,7 +186,7 @@ test('W8: a process whose lease was taken over writes nothing more, even where `
   assert.deepEqual([runs.slice(2), state().last, heldNumbers()], [['1:a', '2:a'], 2, []]);
 });
 
-test('W9: only takeovers, and failures of the message, count as its attempts', async () => {
+test('W9: a takeover counts as an attempt, but a claim in progress elsewhere does not', async () => {
   const { clock, worker, state, runs } = bench();
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(1);
   await clock.advance(1_000);
@@ -206,7 +206,7 @@ test('W9: only takeovers, and failures of the message, count as its attempts', a
   assert.deepEqual([runs.length, state().last, state().attempts], [4, 1, 0]);
 });
 
-test('W10: a delivery neither takes over an expired lease nor runs a number that has failed', async () => {
+test('W10: a delivery neither takes over an expired lease nor runs a message that has failed', async () => {
   const { clock, worker, state, runs, wakes } = bench();
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -227,7 +227,7 @@ test('W10: a delivery neither takes over an expired lease nor runs a number that
 
 for (const kind of ['reply lost', 'repeated'] as const) {
   for (const nth of [1, 2, 3, 4]) {
-    test(`W11: commit ${nth} whose outcome is not known (${kind}) is applied once`, async () => {
+    test(`W11: commit ${nth} is applied once if its result is unknown (${kind})`, async () => {
       const { clock, worker, runs, state, heldNumbers } = bench();
       const { deliver } = worker({ faults: { [`commit ${nth}`]: { kind } }, handler: failing(1, '2:a') });
       const answers = [clock.until(deliver(2)), clock.until(deliver(3)), clock.until(deliver(1))];
@@ -251,7 +251,7 @@ function after(clock: Parameters<typeof sleep>[0], milliseconds: number): Handle
   };
 }
 
-/** Ends only because its signal does. */
+/** Creates a handler that runs until its signal is aborted. */
 function untilAborted(clock: Parameters<typeof sleep>[0]): Handler {
   return async (_, context) => {
     await sleep(clock, 1_000_000, context.signal);

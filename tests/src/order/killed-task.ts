@@ -1,11 +1,11 @@
-/** The task of a process that its own handler kills, and the lines that it writes. */
+/** The configuration of a process whose handler kills it, and the log lines that it writes. */
 
 export type KilledTask = Readonly<{
   firestore: string;
   pubsub: string;
   subscription: string;
   file: string;
-  /** The number that kills, in each stream whose key begins with `KILLER`. */
+  /** The sequence number that kills the process, in each stream whose key starts with `KILLER`. */
   number: number;
   maxAttempts: number;
   sweepEveryMs: number;

@@ -1,8 +1,9 @@
 /**
- * Messages whose handler kills its process each time, on the local stack's servers and with real processes. A redelivery
- * comes only after the lease has expired and a sweep has passed, so that no delivery ever meets the lease of the process
- * that died. The attempts are counted all the same: each stream is blocked at its limit, at the number that kills, and no
- * other number is blocked with it, however many killers run beside each other.
+ * Tests messages whose handler always kills its process, with real processes and the local servers.
+ *
+ * A message is redelivered only after the lease has expired and a sweep has run, so no delivery sees the dead process's
+ * lease. Attempts must still be counted. Each stream must block at the attempt limit on its killing message. No other
+ * message may block, however many killing messages run concurrently.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -24,22 +25,22 @@ import { CONSUMER, type KilledTask, KILLER, type StartedLine } from './killed-ta
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** One stream of each kind by default, since each death costs the start of a process; `npm run test:kills` takes 8. */
+/** One stream of each kind by default, because each crash needs a process start. `npm run test:kills` uses 8. */
 const STREAMS = process.env['TEST_KILLS'] === undefined ? 1 : 8;
 const MESSAGES = 20;
 const NUMBER = 7;
 const MAX_ATTEMPTS = 3;
 const SWEEP_EVERY_MS = 2_000;
-/** The acknowledgement deadline of 10 s is 5 s here: longer than the lease of 2 s and the sweep behind it. */
+/** Shortens the 10 s ack deadline to 5 s, which is longer than the 2 s lease plus the next sweep. */
 const SPEED = 2;
-/** A process starts its killers one at a time, and each death costs a lease, a sweep and the start of a process. */
+/** A process starts killing messages one at a time. Each crash takes a lease, a sweep and a process start. */
 const LIMIT_MS = Math.max(240_000, STREAMS * 150_000);
 const SUBSCRIPTION = 'projects/demo-project/subscriptions/orders';
 const MODULE = new URL('./pubsub-killer.ts', import.meta.url);
 
 for (const native of [false, true]) {
   const policy = native ? 'with a dead-letter policy of the subscription' : 'without a dead-letter policy';
-  test(`P16, P16b: ${STREAMS} messages that kill their process are blocked at the limit, ${policy}`, async (t) => {
+  test(`P16, P16b: ${STREAMS} messages that kill their process block at the attempt limit, ${policy}`, async (t) => {
     const { starts, streams, deaths } = await runKillers(native);
     t.diagnostic(`${deaths} processes killed themselves`);
     assert.equal(streams.size, 2 * STREAMS);
@@ -50,11 +51,11 @@ for (const native of [false, true]) {
       if (key.startsWith(KILLER)) {
         assert.deepEqual([stream?.status, stream?.last], ['blocked', NUMBER - 1], key);
         assert.equal(stream?.held, MESSAGES - NUMBER + 1, `${key} holds its poison and what follows it`);
-        // One that died while it was about to block the stream is counted, too.
+        // A crash just before the stream is blocked also counts as an attempt.
         const attempts = stream?.attempts ?? 0;
         const isCounted = STREAMS === 1 ? attempts === MAX_ATTEMPTS : attempts >= MAX_ATTEMPTS;
         assert.ok(isCounted, `${attempts} attempts of ${key}`);
-        // The death of a process counts for each stream whose lease it held, also where another killer was faster.
+        // A crash counts for every stream that the process had leased, even if another message caused it.
         const started = numbers.filter((number) => number === NUMBER).length;
         const fewest = STREAMS === 1 ? MAX_ATTEMPTS : 1;
         assert.ok(started >= fewest && started <= MAX_ATTEMPTS, `${started} starts of ${key}`);
@@ -64,7 +65,7 @@ for (const native of [false, true]) {
         assert.deepEqual(firsts, upTo(MESSAGES), `${key} ran whole and in order`);
       }
     }
-    // A death is counted for the numbers that were running; only the killers were.
+    // A crash counts for the running messages, and only killing messages were running.
     assert.ok(deaths <= MAX_ATTEMPTS * STREAMS, `${deaths} deaths`);
   });
 }
@@ -155,7 +156,7 @@ async function runKillers(native: boolean): Promise<
       streams = await look();
       const isEnd = [...streams].every(([key, stream]) => isAtEnd(key, stream));
       const { outstanding, backlog } = pubsubServer.stats();
-      // The last acknowledgements come after the last commit; what a process had when it died comes once more.
+      // The last acks follow the last commit, and a crashed process's outstanding messages are redelivered.
       if ((isEnd && outstanding + backlog === 0) || blockedInnocents(streams).length > 0) break;
     }
     isOver = true;

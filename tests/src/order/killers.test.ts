@@ -1,11 +1,9 @@
-/**
- * P16 with several killers at once, and the mistakes that its schedules must notice.
- */
+/** Tests P16 with several process-killing messages at once, and the mutants that the schedules must detect. */
 import { type Permits, permits } from '#shared/order/permits.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, schedules, type Way } from './killers.ts';
 
-/** `npm run test:deep` takes ten times as many. */
+/** `npm run test:deep` runs ten times as many schedules. */
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300) / 6;
 
 type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;

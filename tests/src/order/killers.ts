@@ -1,6 +1,6 @@
 /**
- * Several messages that kill their process each time, with innocent streams beside them in the same processes, on virtual
- * time. Only killers end processes here, so each death is the doing of one number: no other number may be blocked for it.
+ * Simulates several messages that always kill their process ("killers"), with healthy streams in the same processes, in
+ * virtual time. Only killers crash processes here, so no other message may be blocked.
  */
 import fc from 'fast-check';
 import { type Clock, sleep } from '#shared/core/clock.ts';
@@ -26,7 +26,7 @@ export type Schedule = Readonly<{
   killers: number;
   innocents: number;
   numbers: number;
-  /** Of each killer's stream, the number that kills; beyond `numbers`: the last. */
+  /** The sequence number that kills in each killer stream. Capped at `numbers`. */
   killing: number;
   maxAttempts: number;
   spreadMs: number;
@@ -44,18 +44,18 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
 });
 
 export type Invariant =
-  /** No number is blocked that does not kill. */
+  /** Only a killer blocks its stream. */
   | 'innocent'
-  /** A killer is started as often as its attempts allow at most, and is then blocked. */
+  /** A killer starts at most `maxAttempts` times, and then blocks its stream. */
   | 'starts'
-  /** With the last attempt of a suspect nothing else runs in its process. */
+  /** No other handler runs in a process during a suspect's last attempt. */
   | 'alone'
-  /** Every stream comes to its end, and every message is acknowledged. */
+  /** Every stream completes or blocks, and every message is acknowledged. */
   | 'end';
 
 type Violation = Readonly<{ invariant: Invariant; text: string }>;
 
-/** How a process decides what it may start. */
+/** Creates the permits that decide which messages a process may start. */
 export type Way = (clock: Clock) => Permits;
 
 export const asBuilt: Way = permits;
@@ -63,7 +63,7 @@ export const asBuilt: Way = permits;
 const SWEEP_EVERY_MS = 10_000;
 const LEASE_MS = 12_000;
 const ACK_DEADLINE_MS = 30_000;
-/** Each death costs a lease, a sweep and the start of a process, and each killer dies five times at most. */
+/** Each crash takes a lease, a sweep and a process start. Each killer causes at most five crashes. */
 const LIMIT_MS = 7_200_000;
 
 export async function play(way: Way, schedule: Schedule): Promise<readonly Violation[]> {
@@ -84,7 +84,7 @@ export async function play(way: Way, schedule: Schedule): Promise<readonly Viola
       lost,
       died,
     });
-    /** What runs in this process, and whether it must be alone. */
+    /** The messages that are running in this process, and whether each must run exclusively. */
     const running = new Map<string, boolean>();
     const handler: Handler = async ({ attributes: { sequenceKey: key = '', sequence } }) => {
       const number = Number(sequence);

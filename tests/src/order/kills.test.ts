@@ -1,6 +1,6 @@
 /**
- * Consumers and publishers that are killed at random, on the local stack's servers: what is committed runs, in order and
- * completely, and what runs again is marked as such.
+ * Kills consumers and publishers at random, on the local servers. Every committed message must run in order, and every
+ * repeated run must be recognizable.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,12 +9,12 @@ import { killWorkers, type KillReport } from './pubsub-workers.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** A few by default, since each costs the start of a process; `npm run test:kills` takes 50. */
+/** The default is small because each kill needs a process start. `npm run test:kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
-/** The error of two readings of the machine's clock, in whole milliseconds. */
+/** The maximum rounding error of two system clock readings. */
 const ROUNDING_MS = 2;
 
-test(`consumers and publishers killed ${KILLS} times: streams stay in order and complete`, async (t) => {
+test(`streams stay complete and in order when consumers and publishers are killed ${KILLS} times`, async (t) => {
   const found = await killWorkers(KILLS);
   const { lines, killed, committed, streams, leftBehind } = found;
   const [takeovers, sweeps, fastHolds] = (['takeover', 'swept', 'fast hold'] as const).map(
@@ -32,7 +32,7 @@ test(`consumers and publishers killed ${KILLS} times: streams stay in order and 
   assert.ok((takeovers ?? 0) > 0, 'no process took over what a killed one had');
 });
 
-/** Answers the number of repeats. */
+/** Checks one stream and returns its number of repeated runs. */
 function checkKey({ lines, streams }: KillReport, key: string, texts: readonly string[]): number {
   const stream = streams.get(key);
   const end = { status: stream?.status, last: stream?.last, held: stream?.held, skipped: stream?.skipped };
@@ -64,7 +64,7 @@ function checkKey({ lines, streams }: KillReport, key: string, texts: readonly s
     assert.ok(BigInt(run.token) > BigInt(last.token), `a repeat has a greater token: ${what}`);
     assert.ok(run.atMs + ROUNDING_MS >= last.untilMs, `a repeat has lost its former lease: ${what}`);
   }
-  // No start of a number before the one below it is done.
+  // A message must not start before its predecessor is done.
   const done = new Set<number>([0]);
   for (const run of runs) {
     assert.ok(done.has(run.number - 1), `${key}#${run.number} began before its turn`);

@@ -1,5 +1,5 @@
 /**
- * Many large messages that wait for their turn at once, on the local stack's Firestore: a request may have 10 MiB
+ * Tests many large early messages that arrive together, on the local Firestore. A request is limited to 10 MiB
  * (https://firebase.google.com/docs/firestore/quotas).
  */
 import assert from 'node:assert/strict';
@@ -14,7 +14,7 @@ import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
 import { kindOf, messageOf } from './bench.ts';
 
-test('messages ahead of their turn are held where together they exceed one request', async () => {
+test("early messages are held even if their total size exceeds Firestore's request limit", async () => {
   const { firestore, close } = await onLocalStack('off');
   try {
     const clock = systemClock();

@@ -1,5 +1,5 @@
 /**
- * Messages that are larger than the store can hold: their content is in the payload store until they are done.
+ * Tests messages that are too large for the stream store. Their content stays in the payload store until they are done.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -17,7 +17,7 @@ const LARGE = 'x'.repeat(2_000);
 type LargeBench = Bench &
   Readonly<{ live: Set<string>; payloads: PayloadStore; seen: string[]; reading: Handler }>;
 
-/** A bench whose store holds 1,000 bytes; `live`: what the payload store keeps. */
+/** Creates a bench whose store holds messages up to 1,000 bytes. `live` contains the IDs in the payload store. */
 function withPayloads(
   options: Parameters<typeof bench>[0] = {},
   refused: () => boolean = () => false,
@@ -45,7 +45,7 @@ function withPayloads(
   return { ...bench({ maxHeldBytes: 1_000, payloads, ...options }), live, payloads, seen, reading };
 }
 
-test('a large message ahead of its turn is in the payload store until it is done', async () => {
+test('a large early message stays in the payload store until it is done', async () => {
   const { worker, live, seen, reading, heldNumbers, state } = withPayloads();
   const { deliver } = worker({ handler: reading });
   for (const number of [3, 2, 3]) assert.equal(kindOf(await deliver(number, { content: LARGE })), 'ack held');
@@ -64,7 +64,7 @@ test('a large message that fails is held, and retried by the sweep', async () =>
   assert.deepEqual([live.size, state().last], [0, 1]);
 });
 
-test('a payload store that does not answer costs a redelivery, not the message', async () => {
+test('a large message returns retry if the payload store is unavailable', async () => {
   let isDown = true;
   const { clock, worker, state } = withPayloads({}, () => isDown);
   const { deliver } = worker({ handler: async () => retry(new Error('x')) });
@@ -77,7 +77,7 @@ test('a payload store that does not answer costs a redelivery, not the message',
   assert.equal(state().last, 1);
 });
 
-test('the same message under another ID, and another content, leave nothing in the payload store', async () => {
+test('a duplicate or conflicting large message leaves no extra payload in the payload store', async () => {
   const { worker, live } = withPayloads();
   const { deliver } = worker();
   await deliver(2, { content: LARGE });
@@ -87,7 +87,7 @@ test('the same message under another ID, and another content, leave nothing in t
   assert.deepEqual([kindOf(other), live.size], ['deadLetter SEQUENCE_CONFLICT', 1]);
 });
 
-test('a copy held while its number runs leaves the payload store with it', async () => {
+test('the payload of a held copy is deleted when its running message completes', async () => {
   const { clock, worker, live, state } = withPayloads();
   const slow: Handler = async () => {
     await clock.advance(0);
@@ -99,7 +99,7 @@ test('a copy held while its number runs leaves the payload store with it', async
   assert.deepEqual([live.size, state().last, state().readyAt], [0, 1, null]);
 });
 
-test('a dead letter of a large message has all of its data, from a drain and from an operator', async () => {
+test("a large message's dead letter has the full data, whether the consumer or an operator skips it", async () => {
   const deadLettered: number[] = [];
   const deadLetters: Middleware = (next) => async (message, context) => {
     const outcome = await next(message, context);
@@ -126,7 +126,7 @@ test('a dead letter of a large message has all of its data, from a drain and fro
   assert.deepEqual([deadLettered, blocks.state().last, blocks.live.size], [[2_000, 2_000], 2, 0]);
 });
 
-test('a stream whose content is gone is blocked visibly', async () => {
+test("a stream blocks with PAYLOAD_DONE if a held message's payload is missing", async () => {
   const { worker, live, payloads, state } = withPayloads();
   const { deliver } = worker();
   await deliver(2, { content: LARGE });
@@ -136,7 +136,7 @@ test('a stream whose content is gone is blocked visibly', async () => {
   assert.deepEqual([state().last, state().blocked?.code], [1, 'PAYLOAD_DONE']);
 });
 
-test('content that is loaded after the lease ended starts nothing: another process may have done the number by then', async () => {
+test('a held message does not start if its payload loads after the lease has expired', async () => {
   const payloads = memoryPayloads({ clock: virtualClock() });
   let takesMs = LEASE_MS + 5_000;
   const { clock, worker, runs, state } = bench({

@@ -1,6 +1,6 @@
 /**
- * A store whose transactions lock the document that they read, as Firestore's do: other transactions, and commits,
- * wait in the order in which they came. Shared by all processes of a test.
+ * Wraps a store so that transactions lock the stream document, as in Firestore. Other transactions and commits wait in
+ * arrival order. All processes of a test must share one instance.
  */
 import type { StreamRef } from '#shared/order/stream-store.ts';
 import type { Store } from './faulty-store.ts';

@@ -5,11 +5,11 @@ import { deadLetter } from '#shared/core/outcome.ts';
 import { registerSdk } from '../telemetry/sdk.ts';
 import { bench, CONSUMER, kindOf } from './bench.ts';
 
-test('poison, streams that are blocked or wait, and gaps are measured, without a key in any attribute', async (t) => {
+test('metrics report poison messages, blocked and waiting streams and gaps, without stream keys', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const consumer = { 'pubsub_guarantees.consumer': CONSUMER };
-  /** Collected once: a gauge that was not set since the last collection is not there. */
+  /** Collects all points once, because a gauge is missing if it was not set since the last collection. */
   const collected = async () => {
     const points = await sdk.points();
     return (name: string) =>
@@ -40,12 +40,12 @@ test('poison, streams that are blocked or wait, and gaps are measured, without a
   assert.deepEqual(second('gaps.age'), [{ ...consumer, value: 0 }]);
 });
 
-test('numbers that are acknowledged as stale without being compared are counted, and those that were compared are not', async (t) => {
+test('stale.unknown counts only stale messages whose content could not be compared', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const { worker } = bench({ onUnknownStale: 'ack' });
   const { deliver } = worker();
-  // One more than what a stream remembers the contents of.
+  // One more message than the number of content hashes that a stream stores.
   for (let number = 1; number <= 101; number += 1) await deliver(number);
   assert.equal(kindOf(await deliver(2)), 'ack stale');
   assert.deepEqual(await sdk.points('pubsub_guarantees.stale.unknown'), []);

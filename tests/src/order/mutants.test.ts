@@ -1,6 +1,6 @@
 /**
- * Named mistakes, each of which the simulation or a single schedule must notice; and, under the same conditions, a
- * consumer that refuses what is early.
+ * Tests that the simulation or a specific schedule detects each mutant. Also compares ordered delivery with a consumer
+ * that nacks early messages.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -42,7 +42,7 @@ const PLAN: Schedule = {
   inTurn: false,
 };
 
-/** The number of schedules until one broke a promise; 0 when none of `limit` did. */
+/** Returns the number of the first schedule that breaks an invariant, or 0 if none of `limit` schedules does. */
 async function noticed(mutation: Mutation, plan: Partial<Schedule>, limit: number): Promise<number> {
   for (let seed = 1; seed <= limit; seed += 1) {
     const drawn = { ...PLAN, ...plan, seed };
@@ -94,7 +94,7 @@ const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>>
 };
 
 for (const [name, [mutation, plan]] of Object.entries(searched)) {
-  test(`mutant: ${name} is noticed`, async (context) => {
+  test(`the simulation detects the mutant "${name}"`, async (context) => {
     const schedules = await noticed(mutation, plan, 400);
     context.diagnostic(`in schedule ${schedules}`);
     assert.notEqual(schedules, 0);
@@ -104,7 +104,7 @@ for (const [name, [mutation, plan]] of Object.entries(searched)) {
 
 const REF = { consumer: CONSUMER, source: SOURCE, key: 'k' };
 
-test('mutant: a stale ack that hosts nothing leaves a stream, without a sweep', async () => {
+test('mutant: if a stale delivery does not run due messages, the stream stalls until a sweep', async () => {
   const hidden: Mutation = {
     store: (store) => ({
       ...store,
@@ -118,7 +118,7 @@ test('mutant: a stale ack that hosts nothing leaves a stream, without a sweep', 
   };
   for (const [mutation, last] of [[{} as Mutation, 3] as const, [hidden, 2] as const]) {
     const { clock, store } = bench();
-    // Another process each time.
+    // Each delivery uses a new process.
     const deliver = (number: number, seen: Store = store) =>
       compose(async () => ack(), [orderedDelivery(seen, { clock }).middleware])(
         messageOf(number),
@@ -127,7 +127,7 @@ test('mutant: a stale ack that hosts nothing leaves a stream, without a sweep', 
     for (const number of [1, 3]) await deliver(number);
     const { version, state } = await store.read(REF);
     assert.ok(state !== undefined);
-    // The state that a batch leaves whose time was over.
+    // The state that a batch leaves when it runs out of time.
     const patch = {
       commit: 'left',
       last: 2,
@@ -146,7 +146,7 @@ test('mutant: a stale ack that hosts nothing leaves a stream, without a sweep', 
   }
 });
 
-test('mutant: deliveries that start what has failed use up the attempts of innocent messages', async () => {
+test('mutant: if deliveries run failed messages, healthy messages exhaust their Pub/Sub attempts', async () => {
   const nativeMax = 5;
   const deliveriesOf = async (isMutant: boolean, rule: boolean): Promise<number> => {
     const { clock, store } = bench();
@@ -157,7 +157,7 @@ test('mutant: deliveries that start what has failed use up the attempts of innoc
       return retry(new Error('for ever'));
     };
     const seen = rule ? store : mutations.withoutRuleOfFailedNumbers.store?.(store);
-    // Another process each time, so that nothing is remembered.
+    // Each delivery uses a new process, so that no state is cached.
     const deliver = (number: number) =>
       compose(handler, [orderedDelivery(seen ?? store, { clock, retry: { maxAttempts: 100 } }).middleware])(
         messageOf(number),
@@ -180,7 +180,7 @@ test('mutant: deliveries that start what has failed use up the attempts of innoc
   );
 });
 
-test('a consumer that refuses what is early gets about n²/2 deliveries, and the resequencer n', async () => {
+test('nacking early messages takes about n²/2 deliveries, but ordered delivery takes n', async () => {
   for (const count of [50, 100]) {
     const refusing = await deliverAll(refusingGate(), count, { seed: 7 });
     assert.deepEqual(
@@ -195,7 +195,7 @@ test('a consumer that refuses what is early gets about n²/2 deliveries, and the
   }
 });
 
-test('a consumer that refuses what is early stalls at a number whose publisher died; the resequencer waits without deliveries', async () => {
+test('a missing message causes endless redeliveries with nacks, but none with ordered delivery', async () => {
   const refusing = await deliverAll(refusingGate(), 30, { seed: 3, missing: 10, limit: 5_000 });
   assert.deepEqual([refusing.ran.length, refusing.deliveries], [9, 5_000]);
   const { clock, store, state } = bench();

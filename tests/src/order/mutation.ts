@@ -1,6 +1,6 @@
 /**
- * Named mistakes, made around the protocol instead of in it: a store that hides something, an outcome that is changed
- * on its way out. The simulation must notice each.
+ * Mutants that wrap the ordering protocol instead of changing its code, such as a store that hides data or an altered
+ * outcome. The simulation must detect each mutant.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import { codeOf } from '#shared/core/errors.ts';
@@ -20,7 +20,7 @@ export type Mutation = Readonly<{
   outcome?(outcome: Outcome): Outcome;
   handler?(handler: Handler, clock: Clock): Handler;
   publishBatch?(send: PublishBatch): PublishBatch;
-  /** Repeats do not reach the handler: a number that is done may have been done under an earlier lease. */
+  /** Deduplication hides repeats from the handler, so a message may have completed under an earlier lease. */
   behindOnce?: true;
   sweeps?: false;
   options?: Partial<StreamOptions>;
@@ -28,7 +28,7 @@ export type Mutation = Readonly<{
   log?: Log;
 }>;
 
-/** Changes what every commit writes, in and outside of transactions. */
+/** Creates a mutant that alters every commit, inside and outside transactions. */
 const writing = (change: (written: StreamChange) => StreamChange): Mutation => ({
   store: (store) => ({
     ...store,
@@ -40,7 +40,7 @@ const writing = (change: (written: StreamChange) => StreamChange): Mutation => (
   }),
 });
 
-/** Changes what every read of a document, and of held messages, answers. */
+/** Creates a mutant that alters every read of the stream document and of held messages. */
 const reading = (
   change: (state: StreamState) => StreamState,
   held: (messages: readonly HeldMessage[]) => readonly HeldMessage[] = (messages) => messages,
@@ -71,7 +71,7 @@ const reading = (
   };
 };
 
-/** `last` moves in one commit, what is done is removed in another. */
+/** Advances `last` and removes the completed messages in separate commits. */
 export const twoCommits: Mutation = {
   store: (store) => ({
     ...store,
@@ -85,19 +85,19 @@ export const twoCommits: Mutation = {
   }),
 };
 
-/** What is held is not counted in the document. */
+/** Does not count held messages in the stream document. */
 export const uncountedHold: Mutation = writing(({ patch, create = [], ...rest }) => {
   const { held, ...uncounted } = patch;
   return { ...rest, create, patch: create.length > 0 || held === undefined ? uncounted : patch };
 });
 
-/** A lease is written without the time at which a visit must come. */
+/** Writes a lease without `readyAt`, so no sweep visits the stream after a crash. */
 export const leaseWithoutVisit: Mutation = writing(({ patch, ...rest }) => ({
   ...rest,
   patch: patch.lease ? { ...patch, readyAt: null } : patch,
 }));
 
-/** A stream is released as if nothing were held for it. */
+/** Releases a stream as if it had no held messages. */
 export const blindRelease: Mutation = writing(({ patch, ...rest }) => ({
   ...rest,
   patch:
@@ -106,22 +106,22 @@ export const blindRelease: Mutation = writing(({ patch, ...rest }) => ({
       : patch,
 }));
 
-/** A look that hides held messages. */
+/** Hides held messages from queries. */
 export const blindLook: Mutation = reading(
   (state) => state,
   () => [],
 );
 
-/** The document is read as if nothing were held. */
+/** Reads the stream document with a held count of 0. */
 export const unseen: Mutation = reading((state) => ({ ...state, held: 0 }));
 
-/** The identities of what is done, and of what was started, are not remembered. */
+/** Drops the content hashes of completed and started messages. */
 export const noIdentity: Mutation = {
   ...reading((state) => ({ ...state, run: null, recentHashes: [] })),
   options: { onUnknownStale: 'ack' },
 };
 
-/** A commit is written whatever another process has committed meanwhile. */
+/** Commits without checking for concurrent commits by other processes. */
 export const unconditional: Mutation = {
   store: (store) => ({
     ...store,
@@ -132,7 +132,7 @@ export const unconditional: Mutation = {
   }),
 };
 
-/** Acknowledged although no commit shows the number as done, skipped or held. */
+/** Acks a message although no commit records it as done, skipped or held. */
 export const ackWithoutCommit: Mutation = {
   outcome: (outcome) =>
     outcome.kind === 'retry' && ['LEASE_LOST', 'STORE_UNAVAILABLE'].includes(codeOf(outcome.error))
@@ -140,17 +140,17 @@ export const ackWithoutCommit: Mutation = {
       : outcome,
 };
 
-/** Deliveries start what has failed, or killed its process, as a visit does. */
+/** Lets deliveries start failed and suspect messages, which only a sweep or wake-up may do. */
 export const withoutRuleOfFailedNumbers: Mutation = reading((state) => ({
   ...state,
   attempts: 0,
   suspectsTo: 0,
 }));
 
-/** Numbers of a batch whose process died are started like any others. */
+/** Does not treat the messages of a crashed batch as suspects. */
 export const suspectsAreForgotten: Mutation = reading((state) => ({ ...state, suspectsTo: 0 }));
 
-/** Work of another delivery on the message counts as a failure of the message. */
+/** Counts a claim that is in progress elsewhere as a failure of the message. */
 export const countsElsewhere: Mutation = {
   handler: (handler) => async (message, context) => {
     const outcome = await handler(message, context);
@@ -160,7 +160,7 @@ export const countsElsewhere: Mutation = {
   },
 };
 
-/** A fast hold does not mark its messages, so nothing is recognised as a leftover. */
+/** A fast hold does not mark its messages, so stale copies are not recognized. */
 export const unmarkedHold: Mutation = {
   store: (store) => ({
     ...store,
@@ -176,7 +176,7 @@ export const unmarkedHold: Mutation = {
   }),
 };
 
-/** A fast hold leaves no time for a visit. */
+/** A fast hold does not set `readyAt`, so no sweep visits the stream. */
 export const holdWithoutVisit: Mutation = {
   store: (store) => ({
     ...store,
@@ -189,7 +189,7 @@ export const rejectedHoldIgnored: Mutation = {
   store: (store) => ({ ...store, hold: async (ref, hold) => (await store.hold?.(ref, hold)) !== undefined }),
 };
 
-/** After a fast hold, the holder decides on the document that it read before. */
+/** After a fast hold, the process uses its earlier read of the stream document. */
 export const holdWithoutRead: Mutation = {
   store(store) {
     const latest = new Map<string, StreamDocument>();
@@ -209,7 +209,7 @@ export const holdWithoutRead: Mutation = {
   },
 };
 
-/** The removal of a leftover does not lower the count. */
+/** Removing a stale held copy does not lower the held count. */
 export const leftoverStaysCounted: Mutation = writing(({ patch, ...rest }) => {
   const isRemoval = rest.remove?.length && Object.keys(patch).join() === 'commit,held';
   return { ...rest, patch: isRemoval ? { commit: patch.commit } : patch };

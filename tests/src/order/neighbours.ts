@@ -1,6 +1,6 @@
 /**
- * The ports of a simulated consumer, beside its store: a dead-letter topic, an outbox that still has what its publisher
- * never published, and a payload store for what is too large to be held. Requests to each go wrong as those to the store do.
+ * The other ports of a simulated consumer: a dead-letter topic, an outbox with the messages that were never published,
+ * and a payload store. Their requests fail in the same ways as store requests.
  */
 import { TransientError } from '#shared/core/errors.ts';
 import type { Middleware } from '#shared/core/handler.ts';

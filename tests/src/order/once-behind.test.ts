@@ -1,6 +1,6 @@
 /**
- * In-order delivery in front of `once`: a number that runs again after a lost lease is a duplicate there, so that each
- * number takes effect once. The claims of this model are sound; all faults are in front of them.
+ * Tests ordered delivery followed by deduplication. A message that runs again after a lost lease is a duplicate, so
+ * each message takes effect once. The claim store has no faults in this simulation.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,12 +16,12 @@ import { simulate } from './simulation.ts';
 Error.stackTraceLimit = 0;
 
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 200);
-/** The same each time; another one is asked for with TEST_SEED. A failure prints its schedule. */
+/** The seed is fixed unless TEST_SEED overrides it. A failure prints its schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
 /**
- * Longer leases than those of the stream, as in production: a claim outlives the process that took it, and a handler that
- * ignores its signal (40 s at most here), beside which no claim can keep a second one from starting.
+ * The claim lease is longer than the stream lease, as in production. It must outlast a handler that ignores its abort
+ * signal (at most 40 s here), or a second handler could start.
  */
 const once = (): Mutation => {
   let claims: ReturnType<typeof memoryClaims> | undefined;
@@ -56,7 +56,7 @@ const plans: fc.Arbitrary<Schedule> = fc.record({
   inTurn: fc.boolean(),
 });
 
-/** Schedules in which a number took effect twice. */
+/** Counts the schedules in which a message took effect twice. */
 async function search(mutation: () => Mutation): Promise<Readonly<{ twice: number; duplicates: number }>> {
   let [twice, duplicates] = [0, 0];
   await fc.assert(
@@ -72,15 +72,15 @@ async function search(mutation: () => Mutation): Promise<Readonly<{ twice: numbe
   return { twice, duplicates };
 }
 
-test('with once inside, each number takes effect once, whatever in-order delivery has to repeat', async () => {
+test('with deduplication, each message takes effect once even if ordered delivery repeats it', async () => {
   const [bare, guarded] = [await search(() => ({})), await search(once)];
-  // Without it some schedules have repeats.
+  // Without deduplication, some schedules must have repeats.
   assert.ok(bare.twice > 0);
   assert.equal(guarded.twice, 0);
 });
 
-// Found with another seed, about once in a thousand schedules: the client repeated a transaction that the process had
-// abandoned, while the batch that it was about was running.
+// In this schedule, the client retries an abandoned transaction while its batch is running. That happens in about one
+// of a thousand random schedules.
 test('a transaction that was abandoned changes nothing when the client repeats it', async () => {
   const plan: Schedule = {
     seed: 1_392_788_319,

@@ -15,16 +15,16 @@ const at = (next: number, epoch = 'e1'): CounterStart => ({ read: async () => ({
 const GAP = { timeout: '5m' } as const;
 const FIVE_MINUTES = 300_000;
 
-test('a stream that is as new as its consumer begins at 1, at once', async () => {
+test('a new stream starts at message 1 immediately', async () => {
   const { runs, worker } = bench({ start: at(2) });
   await worker().deliver(1);
   await worker().deliver(2);
   assert.deepEqual(runs, ['1:a', '2:a']);
 });
 
-test('of an older stream nothing that comes is skipped, in whatever order it comes', async () => {
+test('a consumer that joins an existing stream runs its whole backlog in order after the gap timeout', async () => {
   const { clock, runs, worker } = bench({ start: at(1_002), gap: GAP });
-  // The counter has handed out 1,001, and 998 to 1,001 are in the backlog.
+  // The counter has issued 1,001 numbers, and 998 to 1,001 are in the backlog.
   for (const number of [1_001, 999, 1_000, 998]) {
     assert.deepEqual(await worker().deliver(number), { kind: 'ack', reason: 'held' });
   }
@@ -38,7 +38,7 @@ test('of an older stream nothing that comes is skipped, in whatever order it com
   assert.equal(runs.at(-1), '1002:a');
 });
 
-test('what is older than the start and comes late is a dead letter, not a stale ack', async () => {
+test("a message from before the stream's start is a LATE_ARRIVAL instead of a stale ack", async () => {
   const { clock, worker } = bench({ start: at(1_002), gap: GAP });
   await worker().deliver(1_001);
   await clock.advance(FIVE_MINUTES);
@@ -47,9 +47,9 @@ test('what is older than the start and comes late is a dead letter, not a stale 
   assert.equal(outcome.kind === 'deadLetter' && (outcome.error as { code?: string }).code, 'LATE_ARRIVAL');
 });
 
-test('numbers that were handed out later are waited for, and those before are not, whatever the policy', async () => {
+test('a stream skips gaps from before its consumer joined, and waits for later gaps', async () => {
   const { clock, runs, state, worker } = bench({ start: at(12), gap: GAP });
-  // 10 was published before the subscription existed; 12 is certain to come.
+  // Message 10 was published before the subscription existed. Message 12 is certain to arrive.
   for (const number of [9, 11, 13]) await worker().deliver(number);
   for (let minutes = 0; minutes < 60; minutes += 5) {
     await clock.advance(FIVE_MINUTES);
@@ -61,7 +61,7 @@ test('numbers that were handed out later are waited for, and those before are no
   assert.deepEqual(runs.slice(2), ['12:a', '13:a']);
 });
 
-test('what is older than the consumer is not published again for it', async () => {
+test("gap repair does not republish messages from before the consumer's first message", async () => {
   const asked: string[] = [];
   const repair = {
     republish: async (key: string, { from, to }: Readonly<{ from: number; to: number }>) => {
@@ -79,7 +79,7 @@ test('what is older than the consumer is not published again for it', async () =
   assert.deepEqual(runs, ['9:a', '11:a']);
 });
 
-test('a stream far beyond maxAhead begins as well, and what is older than that is late', async () => {
+test('a consumer can join a stream whose counter is far beyond maxAhead', async () => {
   const { clock, runs, worker } = bench({ start: at(5_000_001), gap: GAP, maxAhead: 1_000 });
   const old = await worker().deliver(4_000_000);
   assert.equal(old.kind, 'deadLetter');
@@ -89,20 +89,20 @@ test('a stream far beyond maxAhead begins as well, and what is older than that i
   assert.deepEqual(runs, ['5000000:a', '5000001:a']);
 });
 
-test('without a counter the stream does not guess: the message is delivered again, with the reason', async () => {
+test('a message returns retry with COUNTER_MISSING if its stream has no counter', async () => {
   const { runs, worker } = bench({ start: { read: async () => undefined } });
   const outcome = await worker().deliver(7);
   assert.equal(outcome.kind === 'retry' && (outcome.error as { code?: string }).code, 'COUNTER_MISSING');
   assert.deepEqual(runs, []);
 });
 
-test('a message of a counter that was replaced before the consumer came is a dead letter', async () => {
+test('a message from a counter that was replaced before the consumer joined is an EPOCH_MISMATCH', async () => {
   const { worker } = bench({ start: at(3, 'new') });
   const outcome = await worker().deliver(2, { attributes: { sequenceEpoch: 'old' } });
   assert.equal(outcome.kind === 'deadLetter' && (outcome.error as { code?: string }).code, 'EPOCH_MISMATCH');
 });
 
-test('a start that is neither a number nor a counter is refused', () => {
+test('orderedDelivery rejects a start that is neither a positive integer nor a counter', () => {
   const { store } = bench();
   for (const start of [0, 'counter', {}]) {
     assert.throws(
@@ -112,7 +112,7 @@ test('a start that is neither a number nor a counter is refused', () => {
   }
 });
 
-test('in Firestore the start is that of the publishers’ own counter, read once and kept with the stream', async (t) => {
+test("a Firestore stream reads its start from the publisher's counter once and stores it", async (t) => {
   const { firestore, close } = await onLocalStack('enforce');
   t.after(close);
   const scope = { collection: 'numbers', scope: 'topic-1' };

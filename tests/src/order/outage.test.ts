@@ -1,4 +1,4 @@
-/** A store that is away for longer than a cycle tries, and the same process afterwards. */
+/** Tests a store outage that outlasts a cycle's retries, and the recovery of the same process. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
@@ -7,7 +7,7 @@ import { ack, retry } from '#shared/core/outcome.ts';
 import { bench, type Bench, kindOf } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 
-/** While `isAway` no call arrives, and each is abandoned after ten seconds, as by the adapter of Firestore. */
+/** While `isAway()` is true, each call times out after ten seconds, as in the Firestore adapter. */
 function awayWhile(clock: Bench['clock'], isAway: () => boolean): (store: Store) => Store {
   const guarded =
     <Args extends readonly unknown[], Result>(call: (...args: Args) => Promise<Result>) =>
@@ -24,7 +24,7 @@ function awayWhile(clock: Bench['clock'], isAway: () => boolean): (store: Store)
   });
 }
 
-test('P17: a store that is silent for a minute gets nothing acknowledged, and the same process goes on afterwards', async () => {
+test('P17: no message is acked during a one-minute store outage, and the process recovers afterwards', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver, sweep } = worker({
     wrap: awayWhile(clock, () => clock.monotonic() >= 100 && clock.monotonic() < 60_100),
@@ -45,7 +45,7 @@ test('P17: a store that is silent for a minute gets nothing acknowledged, and th
   assert.deepEqual([state().last, state().held, state().lease], [5, 0, null]);
 });
 
-test('W11: a start that is recognised after its sweep has ended runs nothing in the time of that sweep', async () => {
+test('W11: a lease that is confirmed only after its sweep has ended is released without running a message', async () => {
   const { clock, worker, runs, state } = bench({ lease: '60s' });
   await clock.until(worker({ handler: async () => retry(new Error('down')) }).deliver(1));
   await clock.advance(2_000);
@@ -56,7 +56,7 @@ test('W11: a start that is recognised after its sweep has ended runs nothing in 
   });
   assert.equal((await clock.until(sweep())).failed, 1);
   assert.equal(kindOf(await clock.until(deliver(2))), 'ack held');
-  // On a function the instance may be frozen now.
+  // A Cloud Function instance may be frozen from this point on.
   assert.deepEqual([runs, state().lease], [['1:a'], null]);
   await clock.until(sweep());
   assert.deepEqual(runs, ['1:a', '1:a', '2:a']);

@@ -1,31 +1,35 @@
 /**
- * The places of in-order delivery at which a process may die, read from its sources: every line that waits for the store,
- * the payload store, the outbox, the dead-letter topic or the handler. All other awaits wait for one of these, or for a
- * time: to die in a pause is to die before the next request.
+ * The crash points of ordered delivery, read from its source files. A crash point is a line that awaits the store, the
+ * payload store, the outbox, the dead-letter topic or the handler.
+ *
+ * Every other await waits for one of these or for a timer. A crash during a timer is equivalent to a crash before the
+ * next request.
  */
 import { readdirSync } from 'node:fs';
 import { callerIn, matchesIn } from '../engine/places.ts';
 import type { Request } from './faulty-store.ts';
 
-/** The place inside the handler. */
+/** The crash point inside the handler. */
 export const HANDLER = 'the handler';
-/** The publish of a dead letter: by the consumer, or by an operator. */
+/** The crash point where the consumer or an operator publishes a dead letter. */
 export const DEAD_LETTER = 'the dead letter';
 /** The Publish request of a forwarding handler. */
 export const PUBLISH = 'the publish';
-/** Only where a meter is registered, and for what it shows; and after a few refusals in a row, which has a test of its own. */
+/**
+ * Rare requests: a count that only feeds metrics, and a transaction after repeated conflicts, which has its own test.
+ */
 const SELDOM = /^sweep:\d+ count$|^decided-commit:\d+ transact$/;
-/** Reads inside that transaction: the same requests outside of it are places of their own. */
+/** The reads inside that transaction. The same reads outside a transaction are separate crash points. */
 const IN_SELDOM = /^decided-commit:\d+ (read|held)$/;
 
 const FOLDER = new URL('../../../shared/src/order/', import.meta.url);
-/** Adapters and tests. */
+/** Excludes store adapters and tests. */
 const OTHERS = /\.test\.ts$|^(?:memory|firestore)/;
 const SOURCE = /\/shared\/src\/order\/([a-z-]+)\.ts$/;
 const REQUEST =
   /(?:\bstore|\bpayloads|\brepair|\baccess|^\s*)\.(read|commit|hold|transact|held|list|count|countHeld|put|get|done|republish)(?:\?\.)?\(/g;
 
-/** For example `cycle:87 held`. */
+/** Lists all crash points, for example `cycle:87 held`. */
 export function everyPlace(): readonly string[] {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith('.ts') && !OTHERS.test(name));
   const found = matchesIn(FOLDER, files, REQUEST)
@@ -34,10 +38,10 @@ export function everyPlace(): readonly string[] {
   return [HANDLER, DEAD_LETTER, PUBLISH, ...found.filter((place) => !SELDOM.test(place))];
 }
 
-/** A place that the search does not require: the same request is made elsewhere too. */
+/** Whether the search may omit this crash point, because the same request is also made elsewhere. */
 export const isSeldom = (place: string): boolean => SELDOM.test(place) || IN_SELDOM.test(place);
 
-/** The place of the request that is made now. Costs a stack trace. */
+/** Returns the crash point of the current request. Slow, because it captures a stack trace. */
 export function placeOf(request: Request): string {
   if (request === 'publish') return PUBLISH;
   return request === 'dead letter' ? DEAD_LETTER : `${callerIn(SOURCE) ?? 'somewhere'} ${request}`;

@@ -1,6 +1,4 @@
-/**
- * The plan as a table of situations: what is known, what has arrived, and what one cycle makes of it.
- */
+/** Table tests for `plan`. Each row gives the stream state, the waiting deliveries and the expected step. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compose } from '#shared/core/compose.ts';
@@ -26,20 +24,20 @@ const policy = streamPolicy(memoryStreams({ clock }), { clock });
 
 type Given = Readonly<{
   state?: Partial<StreamState>;
-  /** What is held, as far as it is known; `unknown`: the document counts it, and nothing is known. */
+  /** The held messages that were read. `unknown` is the number of held messages that were not read yet. */
   held?: readonly number[];
   unknown?: number;
-  /** Numbers that wait; each is encoded already. */
+  /** The sequence numbers of the waiting deliveries, which are already encoded. */
   waiting?: readonly number[];
   isVisit?: boolean;
   isFresh?: boolean;
-  /** Numbers that have run as deliveries under a lease of this worker. */
+  /** The sequence numbers of deliveries that have run under this worker's lease. */
   ran?: readonly number[];
-  /** Their batch still runs, and what waits has waited for two seconds. */
+  /** Whether the batch of `ran` is still running. If so, the waiting deliveries are two seconds old. */
   isRunning?: boolean;
-  /** Of the visit. */
+  /** The visit's permit. */
   permit?: Permit;
-  /** Another stream's number runs alone, and what waits has waited so long. */
+  /** How long the deliveries have waited for another stream's exclusive run. */
   closedForMs?: number;
 }>;
 
@@ -56,7 +54,7 @@ function waiting(number: number): Delivery {
   return one;
 }
 
-/** What the cycle does, as a short text. */
+/** Runs `plan` and returns a short summary of the step. */
 function planned({
   state = {},
   held = [],

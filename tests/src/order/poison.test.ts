@@ -1,6 +1,6 @@
 /**
- * Poison: a number that can never succeed blocks its own stream visibly, or is skipped after its dead letter. Attempts
- * are counted across processes; no number passes over poison before a commit.
+ * Tests poison messages. A poison message blocks its own stream, or is skipped after its dead letter is published.
+ * Attempts are counted across processes, and no later message runs before the skip is committed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +16,7 @@ const kindOf = (outcome: Outcome): string => {
   return `${outcome.kind} ${codeOf(outcome.error)}${published}`;
 };
 
-/** Fails for one number, as often as `times` says. */
+/** Creates a handler that fails `times` times for one sequence number. */
 const failing =
   (number: number, times: number, outcome: () => Outcome): Handler =>
   async (message) =>
@@ -24,7 +24,7 @@ const failing =
 const bad = (): Outcome => deadLetter(new PermanentError('BAD', 'never'));
 const down = (): Outcome => retry(new Error('down'));
 
-/** A dead-letter topic that refuses as often as `refusals` says. */
+/** Creates a dead-letter topic that rejects the first `refusals` publishes. */
 function recordedDeadLetters(refusals = 0): Readonly<{ deadLettered: string[]; deadLetters: Middleware }> {
   const deadLettered: string[] = [];
   const deadLetters: Middleware = (next) => async (message, context) => {
@@ -45,7 +45,7 @@ async function sweeps({ clock, worker }: Bench, count: number, handler: Handler)
   }
 }
 
-test('B18: a number that the handler dead-letters blocks its stream visibly; other streams go on', async () => {
+test('B18: a message that the handler dead-letters blocks only its own stream', async () => {
   const made = bench();
   const { worker, runs, state, heldNumbers, errors } = made;
   const handler = failing(1, 1, bad);
@@ -67,7 +67,7 @@ test('B18: a number that the handler dead-letters blocks its stream visibly; oth
   );
 });
 
-test('resume runs the number and what waits behind it, in order, before live traffic', async () => {
+test('after resume, the blocked and held messages run in order before new deliveries', async () => {
   const made = bench();
   const { worker, runs, state, store } = made;
   const handler = failing(1, 1, bad);
@@ -76,13 +76,13 @@ test('resume runs the number and what waits behind it, in order, before live tra
   const { resume } = orderedDelivery(store, {});
   assert.equal(await resume(REF), true);
   assert.equal(await resume(REF), false);
-  // Live traffic runs behind what is held, in the same batch.
+  // A new delivery runs after the held messages, in the same batch.
   assert.equal(kindOf(await deliver(4)), 'ack handled');
   await sweep();
   assert.deepEqual([runs, state().last, state().blocked], [['1:a', '1:a', '2:a', '3:a', '4:a'], 4, null]);
 });
 
-test('a number is poison after the attempts failures, counted across processes', async () => {
+test('a message blocks its stream after maxAttempts failures, counted across processes', async () => {
   const made = bench({ retry: { maxAttempts: 4 } });
   const { worker, runs, state } = made;
   const handler = failing(1, 100, down);
@@ -94,7 +94,7 @@ test('a number is poison after the attempts failures, counted across processes',
   assert.deepEqual([runs.length, state().attempts, state().blocked?.code], [4, 4, 'Error']);
 });
 
-test('a number that kills its processes is poison after the attempts starts, and then not started again', async () => {
+test('a message that crashes its process blocks its stream after maxAttempts starts', async () => {
   const made = bench({ retry: { maxAttempts: 3 } });
   const { clock, worker, runs, state } = made;
   const dies: Handler = () => new Promise(() => undefined);
@@ -111,7 +111,7 @@ test('a number that kills its processes is poison after the attempts starts, and
   assert.deepEqual([runs.length, state().last, state().blocked?.code], [3, 0, 'ATTEMPTS_EXHAUSTED']);
 });
 
-test('claims in progress elsewhere, lost leases and stores that are down never make poison', async () => {
+test('claims in progress elsewhere, lost leases and store outages never block a stream', async () => {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { worker, state, runs } = made;
   const errors = [
@@ -125,7 +125,7 @@ test('claims in progress elsewhere, lost leases and stores that are down never m
   assert.deepEqual([state().last, state().blocked], [1, null]);
 });
 
-test('skip: the dead letter is published, then the stream goes on; delivered, and held', async () => {
+test('onPoison "skip" dead-letters a delivered or held poison message and continues the stream', async () => {
   const { deadLettered, deadLetters } = recordedDeadLetters();
   const { worker, runs, state, heldNumbers } = bench({ onPoison: 'skip', deadLetters });
   const { deliver } = worker({
@@ -153,7 +153,7 @@ test('skip: the dead letter is published, then the stream goes on; delivered, an
   assert.equal(kindOf(await deliver(5)), 'ack stale');
 });
 
-test('B18: a dead letter that is not published does not advance the stream', async () => {
+test('B18: the stream does not advance until the dead letter is published', async () => {
   const { deadLettered, deadLetters } = recordedDeadLetters(2);
   const made = bench({ onPoison: 'skip', deadLetters });
   const { worker, runs, state, heldNumbers } = made;
@@ -166,7 +166,7 @@ test('B18: a dead letter that is not published does not advance the stream', asy
   assert.deepEqual([runs.at(-1), deadLettered, state().last, heldNumbers()], ['2:a', ['1 BAD sub'], 2, []]);
 });
 
-test('skip: a process that dies after the dead letter repeats it, and loses nothing', async () => {
+test('onPoison "skip" publishes the dead letter again if the process crashes before the commit', async () => {
   const { deadLettered, deadLetters } = recordedDeadLetters();
   const made = bench({ onPoison: 'skip', deadLetters });
   const { clock, worker, state } = made;
@@ -178,7 +178,7 @@ test('skip: a process that dies after the dead letter repeats it, and loses noth
   assert.deepEqual([deadLettered.length, state().last, state().skipped], [2, 1, [{ from: 1, to: 1 }]]);
 });
 
-test('a dead letter that the handler’s own stage has published is not published again', async () => {
+test('a dead letter that the handler has already published is not published again', async () => {
   const { deadLettered, deadLetters } = recordedDeadLetters();
   const { worker, state } = bench({ onPoison: 'skip', deadLetters });
   const { deliver } = worker({ handler: async () => ({ ...bad(), published: true }) as Outcome });
@@ -186,7 +186,7 @@ test('a dead letter that the handler’s own stage has published is not publishe
   assert.deepEqual([deadLettered, state().last], [[], 1]);
 });
 
-test('poison of `once`, one dedupId under two numbers, blocks its stream and does not wait without end', async () => {
+test('a DEDUP_CONFLICT from the handler blocks the stream immediately', async () => {
   const made = bench();
   const { worker, state } = made;
   const conflict = (): Outcome =>
@@ -198,7 +198,7 @@ test('poison of `once`, one dedupId under two numbers, blocks its stream and doe
   assert.deepEqual([state().last, state().blocked?.code], [1, 'DEDUP_CONFLICT']);
 });
 
-test('a block whose commit is not confirmed is no ack, and one whose reply is lost blocks', async () => {
+test('a poison message is acked only if the commit that blocks its stream was applied', async () => {
   const refused = { kind: 'refused' } as const;
   const faults = Object.fromEntries(
     Array.from({ length: 40 }, (_, index) => [`commit ${index + 2}`, refused]),
@@ -215,7 +215,7 @@ test('a block whose commit is not confirmed is no ack, and one whose reply is lo
   assert.deepEqual([outcome, second.state().blocked?.code], ['ack held', 'BAD']);
 });
 
-test('a message too large to be held blocks its stream too, and comes again', async () => {
+test('a poison message that is too large to hold blocks its stream and is redelivered', async () => {
   const { worker, state, store } = bench({ maxHeldBytes: 1_000 });
   const large = { content: 'x'.repeat(2_000) };
   const { deliver } = worker({ handler: failing(1, 1, bad) });
@@ -227,7 +227,7 @@ test('a message too large to be held blocks its stream too, and comes again', as
   assert.equal(kindOf(await deliver(1, large)), 'ack handled');
 });
 
-test('skip without dead letters, and unknown policies, are refused', () => {
+test('orderedDelivery rejects onPoison "skip" without deadLetters, and invalid policy options', () => {
   const { store } = bench();
   assert.throws(() => orderedDelivery(store, { onPoison: 'skip' }), /deadLetters/);
   assert.throws(() => orderedDelivery(store, { onPoison: 'drop' as never }), /onPoison is "drop"/);

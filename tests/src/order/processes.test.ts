@@ -1,6 +1,6 @@
 /**
- * The rules about processes: several of them at one stream, one that dies, waits for a silent store, ends or is frozen
- * (P10, P11, P16 to P18).
+ * Tests the process rules P10, P11 and P16 to P18: contention on one stream, crashes, a hung store, shutdown and frozen
+ * instances.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -17,7 +17,7 @@ import { contextFor } from './schedule.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
 
-test('P10: of two visits of one process one takes the stream', async () => {
+test('P10: only one of two concurrent sweeps in a process takes over a stream', async () => {
   const { clock, worker, runs } = bench();
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1);
   await clock.advance(1_000);
@@ -28,7 +28,10 @@ test('P10: of two visits of one process one takes the stream', async () => {
   assert.deepEqual([first.done + second.done, runs], [1, ['1:a']]);
 });
 
-/** Messages of one stream over many processes, each with so many outstanding; how each delivery ended. */
+/**
+ * Delivers one stream's messages through many processes, each with `outstanding` concurrent deliveries. Returns the
+ * outcomes and timings.
+ */
 async function hot(processes: number, outstanding: number, count: number) {
   const made = bench();
   const { clock, worker, runs, state } = made;
@@ -69,7 +72,7 @@ for (const [processes, outstanding] of [
   [10, 8],
   [50, 1],
 ] as const) {
-  test(`P11: ${processes} processes with ${outstanding} outstanding work on one stream, and none is starved`, async (context) => {
+  test(`P11: no delivery starves if ${processes} processes with ${outstanding} deliveries each share a stream`, async (context) => {
     const count = 400;
     const { runs, state, outcomes, tookMs, waitedMs } = await hot(processes, outstanding, count);
     assert.deepEqual(
@@ -87,7 +90,7 @@ for (const [processes, outstanding] of [
   });
 }
 
-/** A handler that kills its process whenever it starts the number. */
+/** Creates a handler that simulates a process crash by never returning for this sequence number. */
 const killing =
   (number: number): Handler =>
   async (message) =>
@@ -98,7 +101,7 @@ const published: Middleware = (next) => async (message, context) => {
   return outcome.kind === 'deadLetter' ? { ...outcome, published: true } : outcome;
 };
 
-/** Redeliveries of a killer that come after lease and sweep, as with a long ack deadline. */
+/** Redelivers a crashing message after each lease expiry and sweep, as with a long ack deadline. */
 async function redeliverKiller(made: Bench, rounds: number, content?: string): Promise<Outcome | undefined> {
   const { clock, worker } = made;
   const sent = content === undefined ? {} : { content };
@@ -116,14 +119,14 @@ async function redeliverKiller(made: Bench, rounds: number, content?: string): P
   return last;
 }
 
-test('P16: a number that kills its process is started as often as attempts allow, and then blocks its stream', async () => {
+test('P16: a message that crashes its process starts maxAttempts times and then blocks its stream', async () => {
   const made = bench({ retry: { maxAttempts: 3 } });
   await redeliverKiller(made, 6);
   const { runs, state } = made;
   assert.deepEqual([runs.length, state().blocked?.code, state().attempts], [3, 'ATTEMPTS_EXHAUSTED', 3]);
 });
 
-test('P16: with `skip` it is dead-lettered after as many starts, and what waits behind it runs', async () => {
+test('P16: onPoison "skip" dead-letters a crashing message after maxAttempts and runs the next message', async () => {
   const made = bench({ retry: { maxAttempts: 3 }, onPoison: 'skip', deadLetters: published });
   await made.worker().deliver(2);
   await redeliverKiller(made, 6);
@@ -132,14 +135,14 @@ test('P16: with `skip` it is dead-lettered after as many starts, and what waits 
   assert.deepEqual([state().last, state().skipped], [2, [{ from: 1, to: 1 }]]);
 });
 
-test('P16: one that cannot be held is judged before each start', async () => {
+test('P16: the attempt limit applies to a crashing message that is too large to hold', async () => {
   const made = bench({ retry: { maxAttempts: 3 }, maxHeldBytes: 1_000 });
   await redeliverKiller(made, 8, 'x'.repeat(2_000));
   const { runs, state } = made;
   assert.deepEqual([runs.length, state().blocked?.code], [3, 'ATTEMPTS_EXHAUSTED']);
 });
 
-test('P16: a delivery does not start what has killed its process: it is held, and a wake-up is requested', async () => {
+test('P16: a redelivered suspect message is held for a wake-up instead of running', async () => {
   const { clock, worker, runs, state, wakes } = bench();
   void worker({ handler: killing(1) }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -151,16 +154,16 @@ test('P16: a delivery does not start what has killed its process: it is held, an
   assert.deepEqual([runs.length, state().last, state().attempts], [2, 1, 0]);
 });
 
-test('P16: all numbers of a batch whose process died are suspects: a killer among them has its attempts and no more', async () => {
+test('P16: a crashing message in a batch starts only maxAttempts times, and earlier messages complete', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench({ retry: { maxAttempts: 3 } });
   const numbers = Array.from({ length: 20 }, (_, index) => index + 1);
   for (let round = 0; round < 8; round += 1) {
-    // It dies with its batch: nothing of it is counted as done.
+    // The process crashes before the batch commits, so none of its messages count as done.
     const { deliver } = worker({
       handler: killing(7),
       faults: { 'commit 2': { kind: 'crash', when: 'before' } },
     });
-    // Redelivered after lease and sweep, all together, as long as they are not acknowledged.
+    // All messages are redelivered together after each lease expiry and sweep.
     for (const number of numbers) void deliver(number);
     await clock.advance(LEASE_MS + 1_000);
     for (let sweeps = 0; sweeps < 3; sweeps += 1) {
@@ -175,7 +178,7 @@ test('P16: all numbers of a batch whose process died are suspects: a killer amon
   assert.equal(heldNumbers().includes(7), true);
 });
 
-/** A store that stops answering until the test lets it answer again. */
+/** Wraps a store so that its calls hang between `silence` and `heal`. */
 function silenced(): Readonly<{ wrap(store: Store): Store; silence(): void; heal(): void }> {
   let isSilent = false;
   const guarded =
@@ -194,7 +197,7 @@ function silenced(): Readonly<{ wrap(store: Store): Store; silence(): void; heal
   };
 }
 
-test('P17: while the store is silent each delivery is answered with its own time', async () => {
+test('P17: while the store hangs, each delivery returns retry at its own deadline', async () => {
   const { clock, worker, runs } = bench();
   const { wrap, silence } = silenced();
   const { deliver } = worker({ wrap });
@@ -228,7 +231,7 @@ test('P17: the retries of one cycle share one budget of ten seconds', async () =
   assert.ok(calls <= 21, `${calls} calls`);
 });
 
-test('P17: a stream goes on by itself once the store answers again', async () => {
+test('P17: a stream continues without an operator after the store recovers', async () => {
   const { clock, worker, runs, state } = bench();
   const { wrap, silence, heal } = silenced();
   const slow: Handler = async () => {
@@ -242,7 +245,7 @@ test('P17: a stream goes on by itself once the store answers again', async () =>
   assert.equal(kindOf(await clock.until(first)), 'retry LEASE_LOST');
   await clock.advance(60_000);
   heal();
-  // Its lease has expired: another process takes over.
+  // The lease has expired, so another process takes over.
   const other = worker();
   await other.sweep();
   assert.equal(kindOf(await other.deliver(1)), 'ack held');
@@ -250,7 +253,7 @@ test('P17: a stream goes on by itself once the store answers again', async () =>
   assert.deepEqual([runs, state().last], [['1:a', '1:a'], 1]);
 });
 
-test('P18: a process that ends starts nothing, counts what has run, releases its stream and refuses the rest', async () => {
+test('P18: stop() finishes the running message, releases the lease and returns retry for the rest', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver, streams } = worker({
     handler: async () => {
@@ -272,7 +275,7 @@ test('P18: a process that ends starts nothing, counts what has run, releases its
   assert.equal(kindOf(await worker().deliver(2)), 'ack handled');
 });
 
-test('P18: a handler that does not end keeps a process for eight seconds at most', async () => {
+test('P18: stop() waits at most eight seconds for a hung handler', async () => {
   const { clock, worker } = bench();
   const { deliver, streams } = worker({ handler: never });
   void deliver(1);
@@ -282,7 +285,7 @@ test('P18: a handler that does not end keeps a process for eight seconds at most
   assert.equal(clock.monotonic() - from, 8_000);
 });
 
-test('P18: wake-ups are awaited before the last answer, but not for long', async () => {
+test('P18: the last delivery waits up to three seconds for its wake-up request', async () => {
   for (const [takesMs, waitsMs] of [[1_000, 1_000] as const, [60_000, 3_000] as const]) {
     const wake = (): Promise<void> => sleep(made.clock, takesMs);
     const made = bench({ wake });
@@ -292,7 +295,7 @@ test('P18: wake-ups are awaited before the last answer, but not for long', async
   }
 });
 
-test('P18: a process that ends has given every answer first, also one that waits for a wake-up', async () => {
+test('P18: stop() resolves only after every delivery has returned, including one awaiting a wake-up', async () => {
   const wake = (): Promise<void> => sleep(made.clock, 1_000);
   const made = bench({ wake });
   const { clock, worker } = made;
@@ -306,7 +309,7 @@ test('P18: a process that ends has given every answer first, also one that waits
   assert.equal(given && kindOf(given), 'ack held');
 });
 
-test('an instance that is frozen between two requests does not rely on what has changed meanwhile', async () => {
+test('an instance that was frozen between requests does not rely on outdated cached state', async () => {
   const { clock, worker, store, runs, state } = bench();
   // The monotonic clock of a suspended instance may stop; the wall clock does not.
   let frozenMs = 0;
@@ -332,7 +335,7 @@ test('an instance that is frozen between two requests does not rely on what has 
   assert.deepEqual([runs.length, state().last, state().lease], [4, 4, null]);
 });
 
-test('the age of a gap that a frozen instance opens from memory is judged by the store’s time', async () => {
+test("a gap that is opened after an instance was frozen gets the store's current time", async () => {
   const { clock, store, state } = bench();
   let frozenMs = 0;
   const own = { ...clock, monotonic: () => clock.monotonic() - frozenMs };
@@ -346,7 +349,7 @@ test('the age of a gap that a frozen instance opens from memory is judged by the
   assert.deepEqual([state().waitingSince, state().gapAt], [clock.now(), 1]);
 });
 
-test('with a single attempt a number that kills its process costs the numbers before it nothing', async () => {
+test('with maxAttempts 1, a crashing message does not block the messages before it', async () => {
   const { clock, worker, state, runs } = bench({ retry: { maxAttempts: 1 } });
   let isDead = false;
   const dying = worker({
@@ -365,7 +368,7 @@ test('with a single attempt a number that kills its process costs the numbers be
   assert.deepEqual(runs, ['1:a', '2:a']);
 });
 
-test('with two attempts no two numbers run at once that may have ended the process before', async () => {
+test('with maxAttempts 2, suspect messages run one at a time', async () => {
   const { clock, worker } = bench({ retry: { maxAttempts: 2 } });
   const keys = ['a', 'b', 'c'];
   for (const key of keys) {

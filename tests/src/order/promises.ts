@@ -1,6 +1,4 @@
-/**
- * What must hold after a simulation, whatever went wrong in it. Throws an AssertionError for what does not.
- */
+/** The invariants that must hold after any simulation. A violation throws an AssertionError. */
 import assert from 'node:assert/strict';
 import { codeOf } from '#shared/core/errors.ts';
 import { isSkipped, type StreamState } from '#shared/order/stream-state.ts';
@@ -24,7 +22,7 @@ function checkKey(plan: Schedule, run: Simulated, key: string, contents: Map<str
   const firsts: number[] = [];
   for (const effect of recording.effects.filter((one) => one.key === key)) {
     const name = `${key}#${effect.number}`;
-    // What ran under a lost lease and was abandoned meanwhile is known to both sides: no promise covers its order.
+    // Ordering is not guaranteed for a message that ran under a lost lease and was then skipped.
     const wasSkipped = state !== undefined && isSkipped(state, effect.number);
     if (!contents.has(name) && !wasSkipped) firsts.push(effect.number);
     assert.equal(contents.get(name) ?? effect.content, effect.content, `${name} ran with two contents`);
@@ -33,7 +31,7 @@ function checkKey(plan: Schedule, run: Simulated, key: string, contents: Map<str
   const last = state?.last ?? 0;
   const isDone = (number: number): boolean => state === undefined || !isSkipped(state, number);
   const expected = Array.from({ length: last }, (_, index) => index + 1).filter(isDone);
-  // The number behind `last` may have run, where its commit was never confirmed and it then failed or is blocked.
+  // The message after `last` may have run without a confirmed commit, and then failed or blocked.
   assert.deepEqual(
     firsts.filter((number) => number <= last),
     expected,
@@ -44,7 +42,7 @@ function checkKey(plan: Schedule, run: Simulated, key: string, contents: Map<str
     const isDeadLettered = [...deadLettered].some(
       (content) => content.startsWith(`${key}#${number}`) && isOf(content, key, number),
     );
-    // Or it became poison before it could be stored, and is dead-lettered with its next delivery.
+    // A message that became poison before it was stored is dead-lettered on its next delivery.
     const isLate = traffic.sent.some(
       (one) => one.key === key && one.number === number && cameLate(run, one.id),
     );
@@ -70,13 +68,13 @@ function checkEnd(plan: Schedule, run: Simulated, key: string, state: StreamStat
   const stored = run.store.heldNumbers(refOf(key));
   const held = stored.filter((number) => number > state.last);
   assert.deepEqual([state.lease, state.readyAt], [null, null], `${key} is not at rest`);
-  // A leftover whose holder died may stay for as long as the stream cannot drain.
+  // A stale copy that a crashed process held may remain while the stream cannot advance.
   const mayKeepLeftovers = run.store.fastHolds.leftovers > 0 && (state.blocked !== null || held.length > 0);
   if (!mayKeepLeftovers) assert.deepEqual(stored, held, `${key} keeps what is done`);
   if (state.blocked !== null) {
     assert.ok(plan.onPoison === 'block' && !plan.operated, `${key} is blocked`);
     const isFatal = [...run.traffic.fatal.keys()].some((content) => isOf(content, key, state.last + 1));
-    // Processes that died count as attempts: on top of its own failures a next message may then be blocked too.
+    // Crashes count as attempts, so faults can block a message that would otherwise succeed.
     assert.ok(
       isFatal || run.faults > 0 || run.recording.failures.has(`${key}#${state.last + 1}`),
       `${key} is blocked at a message that does not fail`,
@@ -94,7 +92,7 @@ function checkEnd(plan: Schedule, run: Simulated, key: string, state: StreamStat
   assert.ok(!held.includes(state.last + 1), `${key} waits although its next message is here`);
 }
 
-/** Each message ran, is a dead letter, or waits visibly in the store. */
+/** Checks that each message ran, was dead-lettered or is held in the store. */
 function checkMessages(
   { traffic, settled, deadLettered, store, faults, recording }: Simulated,
   contents: ReadonlyMap<string, string>,
@@ -123,7 +121,7 @@ function checkMessages(
     else if (code === 'SEQUENCE_CONFLICT') assert.ok(!ran, `${content} ran and was dead-lettered`);
     else {
       assert.ok(deadLettered.has(content), `${content} was dropped without a dead letter`);
-      // As above.
+      // Crashes count as attempts, so faults alone can cause a dead letter.
       const hasFailed = recording.failures.has(`${key}#${number}`) || recording.kills.has(content);
       assert.ok(code === 'FATAL' || faults > 0 || hasFailed, `${content} was dead-lettered for ${code}`);
     }

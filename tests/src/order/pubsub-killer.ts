@@ -1,6 +1,6 @@
 /**
- * A process that pulls a subscription in order, sweeps, and kills itself with SIGKILL when its handler gets the one
- * number that kills. It writes each start of a number to a file before it runs it. Started by killer.test.ts; it ends with
+ * A consumer process that pulls messages in order and sweeps. It kills itself with SIGKILL when its handler receives
+ * the killing sequence number. It logs each start to a file first. killer.test.ts starts the process, and it exits with
  * its parent.
  */
 import { appendFileSync } from 'node:fs';

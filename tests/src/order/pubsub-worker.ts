@@ -1,6 +1,6 @@
 /**
- * A process that pulls a subscription in order, sweeps, and writes what its handler does to a file, line by line,
- * so that it is known when it is killed. Started by pubsub-workers.ts; it ends with its parent.
+ * A consumer process that pulls messages in order and sweeps. It appends each handler event to a file, so that the log
+ * survives a kill. pubsub-workers.ts starts the process, and it exits with its parent.
  */
 import { appendFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -21,7 +21,7 @@ import { CONSUMER, type ConsumingLine, type ConsumingTask } from './consuming-ta
 const SWEEP_EVERY_MS = 500;
 const LONG_RUNS = 0.25;
 const LONG_RUN_MS = 500;
-/** The time of a run in a process that is to be killed: most of the lease. */
+/** The handler's duration in a process that is about to be killed. It covers most of the lease. */
 const LAST_RUN_MS = 1_500;
 
 const task = JSON.parse(process.argv[2] ?? '') as ConsumingTask;
@@ -35,7 +35,7 @@ const [host = '', port] = task.firestore.split(':');
 const firestore = new Firestore({ projectId: 'demo-project', host, port: Number(port), ssl: false });
 const store = notingTakeovers(firestoreStreams(firestore));
 const client = new PubSub({ projectId: 'demo-project', apiEndpoint: task.pubsub });
-// A number that is killed again and again is not poison here: it is the processes that are killed.
+// The attempt limit is high, so that repeated kills do not turn a healthy message into poison.
 const streams = orderedDelivery(store, { clock, lease: '2s', fastHold: true, retry: { maxAttempts: 1_000 } });
 
 const handler: Handler = async ({ attributes, data }, { deadline, fencingToken = '', signal }) => {
@@ -54,12 +54,12 @@ const handler: Handler = async ({ attributes, data }, { deadline, fencingToken =
   await pause(isLast ? LAST_RUN_MS : isLong ? LONG_RUN_MS : Math.random() * 20);
   signal.throwIfAborted();
   note({ ...run, what: 'effect', atMs: Date.now() });
-  // A moment in which the effect is written and not yet recorded as done.
+  // Leaves a window in which the effect is written but the message is not yet marked done.
   await pause(Math.random() * 10);
   return ack();
 };
 
-/** A commit that records a death takes over the dead process's stream. Fast holds are noted too. */
+/** Wraps the store to log fast holds and takeovers. A takeover is a commit that records suspects. */
 function notingTakeovers(inner: StreamStore & StreamAdmin): StreamStore & StreamAdmin {
   const noteOf = ({ patch }: StreamChange): void => {
     if (patch.suspectsTo !== undefined) note({ what: 'takeover', worker: task.name });
@@ -75,7 +75,7 @@ function notingTakeovers(inner: StreamStore & StreamAdmin): StreamStore & Stream
       note({ what: 'fast hold', worker: task.name });
       return (await inner.hold?.(...args)) ?? false;
     },
-    // Where several processes work at a stream, it is taken over in a transaction.
+    // If several processes contend for a stream, the takeover happens in a transaction.
     async transact(ref, work) {
       let change: StreamChange | undefined;
       const done = await inner.transact(ref, (transaction) => {

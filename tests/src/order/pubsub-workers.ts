@@ -1,6 +1,6 @@
 /**
- * Two processes that publish through an outbox and two that consume in order, killed again and again while they are at work,
- * and the result: the consumers' lines, what is committed, and the final state of the streams.
+ * Runs two outbox publishers and two ordered consumers, and kills them repeatedly. Returns the consumers' logs, the
+ * committed orders and the final stream states.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -26,10 +26,10 @@ import { CONSUMER, type ConsumingLine, type ConsumingTask } from './consuming-ta
 export type KillReport = Readonly<{
   lines: readonly ConsumingLine[];
   killed: Readonly<Record<Role, number>>;
-  /** The texts of the orders that are committed, by key. */
+  /** The texts of the committed orders, by sequence key. */
   committed: ReadonlyMap<string, readonly string[]>;
   streams: ReadonlyMap<string, StreamDetails | undefined>;
-  /** Rows that no publisher had published when the last one was gone. */
+  /** The number of unpublished outbox rows after the last publisher was killed. */
   leftBehind: number;
 }>;
 
@@ -42,21 +42,21 @@ const MODULES: Readonly<Record<Role, URL>> = {
 };
 const WORKERS_OF_A_ROLE = 2;
 const SUBSCRIPTION = 'orders';
-/** As the client names it, which is the source of its messages. */
+/** The full subscription name, which the client uses as the source of its messages. */
 const SOURCE = `projects/demo-project/subscriptions/${SUBSCRIPTION}`;
 const KEYS = 8;
-/** The client asks for 10 s to acknowledge, which are 2.5 s here, a little more than the lease. */
+/** Shortens the client's 10 s ack deadline to 2.5 s, a little more than the lease. */
 const SPEED = 4;
-/** The most between two orders of one publisher, so that consumers keep up on two cores. */
+/** The maximum delay between a publisher's orders, so that consumers keep up on two cores. */
 const PUBLISHER_PAUSE_MS = 40;
-/** So many orders are committed between two kills, however slow the machine is; within this time. */
+/** Each kill waits for this many new orders, for at most `PUBLISH_MS`. */
 const ORDERS_PER_KILL = 4;
 const PUBLISH_MS = 60_000;
 const DRAIN_MS = 120_000;
-/** A consumer that has begun no long run by then is killed anyway. */
+/** A consumer is killed after this time even if it has not started a long run. */
 const RUN_MS = 60_000;
 
-/** Loopback alone; every process that was started is ended. */
+/** Uses only the loopback interface, and ends every process that it starts. */
 export async function killWorkers(kills: number): Promise<KillReport> {
   const directory = await mkdtemp(join(tmpdir(), 'order-kills-'));
   const file = join(directory, 'lines');
@@ -110,7 +110,10 @@ export async function killWorkers(kills: number): Promise<KillReport> {
   }
 }
 
-/** Ends the publishers at last, once they have done something, and leaves the consumers at work. */
+/**
+ * Performs the kills. Then stops the publishers after they have committed enough orders, and leaves the consumers
+ * running.
+ */
 async function killing(
   kills: number,
   firestore: Firestore,
@@ -129,17 +132,17 @@ async function killing(
   for (const role of ROLES) {
     workers[role] = Array.from({ length: WORKERS_OF_A_ROLE }, () => start(role));
   }
-  // Both in turn, so that few kills are of both.
+  // The roles alternate, so that even a few kills cover both.
   const first = Math.random() < 0.5 ? 0 : 1;
   for (let kill = 0; kill < kills; kill += 1) {
     const role = (kill + first) % 2 === 0 ? 'publisher' : 'consumer';
     const victim = await workers[role].shift();
-    // Its successor is already starting, so that two of each are at work until the last kills.
+    // Starts the replacement first, so that each role has two processes until the last kills.
     if (kill + ROLES.length < kills) workers[role].push(start(role));
     await worked(ORDERS_PER_KILL * (kill + 1));
     await pause(Math.random() * 800);
     if (victim === undefined) continue;
-    // Every second consumer in a run, so that at least one kill leaves a lease behind.
+    // Every second consumer is killed during a run, so that at least one kill leaves a lease behind.
     if (role === 'consumer' && killed.consumer % 2 === 0) {
       victim.send('the next run is the last');
       await Promise.race([heard(victim), pause(RUN_MS)]);
@@ -177,7 +180,7 @@ function starting(
       env: { NODE_COMPILE_CACHE: compiled, ...process.env },
     });
     children.add(child);
-    // A publisher has committed an order, a consumer listens.
+    // Waits until a publisher has committed an order or a consumer is receiving.
     await heard(child);
     return child;
   };

@@ -99,7 +99,7 @@ async function share(key: string, consumers: readonly Consumer[]): Promise<reado
     }
     assert.fail(`number ${number} was never acknowledged`);
   };
-  // In rounds, so that the stream changes its owner.
+  // Delivers in rounds, so that the stream's owner changes.
   for (let from = 0; from < MESSAGES; from += 5) {
     const round = numbers
       .slice(from, from + 5)
@@ -119,30 +119,34 @@ async function assertBothRan(key: string): Promise<void> {
 
 const LIMIT = { timeout: 300_000 };
 
-test('during a rollout, every number runs once and in order, and no delivery fails', LIMIT, async () => {
+test('during a rollout, every message runs once and in order, and no delivery fails', LIMIT, async () => {
   assert.deepEqual(await share('rollout', [old, current, otherOld]), []);
   await assertBothRan('rollout');
 });
 
-test('with fastHold enabled too early, every number still runs once and in order', LIMIT, async (context) => {
-  const failures = await share('early', [old, fast, otherOld, otherFast]);
-  await assertBothRan('early');
-  context.diagnostic(`${failures.length} deliveries were retried`);
-  assert.deepEqual(
-    failures.filter((outcome) => outcome !== 'retry UNREADABLE_STATE'),
-    [],
-  );
-});
+test(
+  'every message runs once and in order if fastHold is enabled before the rollout ends',
+  LIMIT,
+  async (context) => {
+    const failures = await share('early', [old, fast, otherOld, otherFast]);
+    await assertBothRan('early');
+    context.diagnostic(`${failures.length} deliveries were retried`);
+    assert.deepEqual(
+      failures.filter((outcome) => outcome !== 'retry UNREADABLE_STATE'),
+      [],
+    );
+  },
+);
 
-test('processes that are killed after a fast hold lose and repeat nothing', LIMIT, async (context) => {
+test('no message is lost or repeated if processes are killed after a fast hold', LIMIT, async (context) => {
   const doomed = await Promise.all([1, 1, 2, 2].map((holds) => startNew(true, holds)));
   assert.deepEqual(new Set(await share('kills', [fast, ...doomed, otherFast])), new Set(['killed']));
-  // How many reach their hold depends on timing. The assertion above requires one.
+  // The number of processes that reach their hold depends on timing. The assertion above requires at least one.
   const ends = await Promise.all(doomed.map((one) => one.send('kills')));
   context.diagnostic(`${ends.filter((outcome) => outcome === 'killed').length} processes were killed`);
 });
 
-test('ac5f078a stops at a leftover until a current process removes it', LIMIT, async () => {
+test('release ac5f078a stops at a stale held copy until a current process removes it', LIMIT, async () => {
   const key = 'leftover';
   assert.equal(await old.send(key, 1), 'ack');
   const create = [{ ...heldAs(1), unchecked: { epoch: null } }];

@@ -14,7 +14,7 @@ import { streamWorkers } from '#shared/order/in-order.ts';
 
 const LARGE = { content: 'x'.repeat(2_000) };
 
-test('P1: a number that fails while a copy of it waits is held once', async () => {
+test('P1: a message that fails while its duplicate waits is held once', async () => {
   const { clock, worker, state, heldNumbers } = bench();
   const { deliver } = worker({ handler: failing('1', 1, () => retry(new Error('not yet'))) });
   const both = [deliver(1), deliver(1)];
@@ -23,9 +23,9 @@ test('P1: a number that fails while a copy of it waits is held once', async () =
   assert.deepEqual([heldNumbers(), state().held, state().attempts], [[1], 1, 1]);
 });
 
-test('P2: of two contents of one number the second is refused only when the first is durable', async () => {
+test('P2: conflicting content is rejected only after the other content is stored', async () => {
   const { clock, worker, runs, heldNumbers } = bench();
-  // Its commit comes late: meanwhile another process holds what this one would have refused.
+  // This commit is delayed. Meanwhile another process holds the content that this process would have rejected.
   const late = worker({ faults: { 'commit 1': { kind: 'none', beforeMs: 5_000 } } });
   const [first, second] = [late.deliver(2), late.deliver(2, { content: 'b' })];
   await clock.advance(1_000);
@@ -37,7 +37,7 @@ test('P2: of two contents of one number the second is refused only when the firs
   assert.deepEqual(runs, ['1:a', '2:b']);
 });
 
-test('P2: in one commit the first content is held or started, and the second is a conflict', async () => {
+test('P2: if two contents for one sequence number arrive together, the second is a conflict', async () => {
   for (const number of [1, 2]) {
     const { clock, worker } = bench();
     const { deliver } = worker();
@@ -47,7 +47,7 @@ test('P2: in one commit the first content is held or started, and the second is 
   }
 });
 
-test('P2: of two epochs in one mailbox the second is refused only when the first is durable', async () => {
+test('P2: if messages with two epochs arrive together, the second is an EPOCH_MISMATCH', async () => {
   const { clock, worker, state } = bench();
   const { deliver } = worker();
   const epoch = (sequenceEpoch: string) => ({ attributes: { sequenceEpoch } });
@@ -57,10 +57,10 @@ test('P2: of two epochs in one mailbox the second is refused only when the first
   assert.equal(state().epoch, 'one');
 });
 
-test('P3: the content of a large message lives as long as a held copy that refers to it', async () => {
+test("P3: a large message's payload is kept as long as a held copy refers to it", async () => {
   const made = large();
   const { clock, worker, runs, state, payloads } = made;
-  // Encoded to be held, then judged again, and run as a delivery that outlives its lease.
+  // The message is encoded for a hold, is then planned again, and runs as a delivery that outlasts its lease.
   const slow = worker({
     faults: { 'commit 1': { kind: 'none', beforeMs: 2_000 } },
     handler: async () => {
@@ -84,7 +84,7 @@ test('P3: the content of a large message lives as long as a held copy that refer
   assert.deepEqual([...payloads.stored()], [], 'and no longer');
 });
 
-test('P3: a batch of large messages that loses its lease discards nothing', async () => {
+test('P3: a batch that loses its lease does not delete the payloads of its large messages', async () => {
   const made = large();
   const { clock, worker, runs, state } = made;
   const stalls = worker({ faults: { 'commit 3': { kind: 'none', beforeMs: 2 * LEASE_MS } } });
@@ -100,7 +100,7 @@ test('P3: a batch of large messages that loses its lease discards nothing', asyn
   assert.deepEqual([...made.payloads.stored()], []);
 });
 
-test('P4: a visit without time for the next number writes nothing, and counts no attempt', async () => {
+test('P4: a stream visit with no time left writes nothing and counts no attempt', async () => {
   const { clock, worker, store, state } = bench();
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1);
   await clock.advance(1_000);
@@ -113,7 +113,7 @@ test('P4: a visit without time for the next number writes nothing, and counts no
   assert.deepEqual([visited.taken, state()], [false, before]);
 });
 
-test('P5: a takeover that finds nothing to run is one write, and counts the attempt', async () => {
+test('P5: a takeover with no message to run counts the attempt in a single write', async () => {
   const { clock, worker, state } = bench();
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -130,11 +130,11 @@ test('P5: a takeover that finds nothing to run is one write, and counts the atte
   assert.deepEqual([state().readyAt, state().waitingSince], [null, null]);
 });
 
-test('P6: an answer without a write never comes from memory', async () => {
+test('P6: a conflict or stale outcome is never based on cached state', async () => {
   const { worker, store, state, runs } = bench();
   const { deliver } = worker();
   for (const number of [1, 2, 3]) await deliver(number);
-  // Restored from a backup in which nothing had run yet.
+  // Simulates a restore from a backup in which no message had run yet.
   const { version } = await store.read(REF);
   const patch = { commit: 'restored', last: 0, recentHashes: [], run: null };
   await store.commit(REF, { version, state: state() }, { patch });
@@ -143,14 +143,14 @@ test('P6: an answer without a write never comes from memory', async () => {
   assert.deepEqual(runs.slice(3), ['1:a', '2:b']);
 });
 
-test('P6: a message that was held before the document was restored from an earlier time does not count as held', async () => {
+test('P6: a redelivered message is held again if a restore replaced its held copy', async () => {
   const { worker, store, state, heldNumbers } = bench();
   const { deliver } = worker();
   for (const number of [1, 3]) await deliver(number);
   const { version } = await store.read(REF);
   const [three] = await store.held(REF, 3, 1);
   assert.ok(three !== undefined);
-  // At that time nothing had run, and 2 was held in place of 3.
+  // In the restored state, no message has run and message 2 is held instead of 3.
   const patch = { commit: 'restored', last: 0, recentHashes: [], run: null, gapAt: 0 };
   const change = { patch, create: [{ ...three, number: 2 }], remove: [3] };
   await store.commit(REF, { version, state: state() }, change);
@@ -158,7 +158,7 @@ test('P6: a message that was held before the document was restored from an earli
   assert.deepEqual(heldNumbers(), [2, 3]);
 });
 
-test('P6: messages beyond the document’s count do not count as held either', async () => {
+test('P6: a redelivered message is held again if a restore reset the held count', async () => {
   const { worker, store, state, heldNumbers } = bench();
   const { deliver } = worker();
   for (const number of [1, 3]) await deliver(number);
@@ -169,13 +169,13 @@ test('P6: messages beyond the document’s count do not count as held either', a
   assert.deepEqual(heldNumbers(), [3]);
 });
 
-test('P6: a document that was restored with as much done and held as is remembered may hold other messages', async () => {
+test('P6: a restore that changes the held messages is detected even if the counts are unchanged', async () => {
   const { worker, store, state, heldNumbers, runs } = bench();
   const { deliver } = worker();
   for (const number of [1, 3, 5]) await deliver(number);
   const { version } = await store.read(REF);
   const held = await store.held(REF, 2, 2);
-  // The same `last` and `held`: only what is held differs.
+  // `last` and `held` stay the same. Only the held sequence numbers differ.
   const create = held.map((one) => ({ ...one, number: one.number + 1 }));
   const change = { patch: { commit: 'restored' }, create, remove: [3, 5] };
   await store.commit(REF, { version, state: state() }, change);
@@ -185,7 +185,7 @@ test('P6: a document that was restored with as much done and held as is remember
   assert.deepEqual([runs.length, state().last, state().held], [4, 4, 1]);
 });
 
-test('W3: numbers that were started together keep each its own identity, also when the first of them starts again', async () => {
+test('W3: messages that started in one batch keep their own content hashes when the first is retried', async () => {
   const { worker, runs } = bench({ maxHeldBytes: 1 });
   const { deliver } = worker({ handler: failing('1', 1, () => retry(new Error('once'))) });
   const contents = [1, 2, 3].map((number) => ({ number, content: `content of ${number}` }));
@@ -196,7 +196,7 @@ test('W3: numbers that were started together keep each its own identity, also wh
   assert.equal(runs.length, 4);
 });
 
-test('P7: a lease whose confirmation comes after its end is renewed before anything starts', async () => {
+test('P7: a lease that is confirmed after it expired is renewed before any message starts', async () => {
   const { clock, worker, contexts, state, runs } = bench();
   const ends: number[] = [];
   const late = worker({
@@ -212,14 +212,14 @@ test('P7: a lease whose confirmation comes after its end is renewed before anyth
   assert.ok((contexts[0]?.deadline ?? Infinity) <= (ends[0] ?? 0), 'and no longer than the store says');
 });
 
-test('a lease whose confirmation is slow is counted from when it was sent', async () => {
+test("a lease's deadline counts from when its commit was sent, even if the reply is slow", async () => {
   const { clock, worker, contexts } = bench();
   const slow = worker({ faults: { 'commit 1': { kind: 'none', afterMs: 5_000 } } });
   assert.equal(kindOf(await clock.until(slow.deliver(1))), 'ack handled');
   assert.ok((contexts[0]?.deadline ?? Infinity) <= LEASE_MS, `${contexts[0]?.deadline} ms`);
 });
 
-test('held messages run in half of the time of the delivery that is their host, so that it can be answered', async () => {
+test('a delivery runs held messages for only half of its time limit', async () => {
   const { clock, worker, runs } = bench();
   const { deliver } = worker({
     handler: async () => {
@@ -232,7 +232,7 @@ test('held messages run in half of the time of the delivery that is their host, 
   assert.deepEqual([clock.monotonic(), runs], [2_000, ['1:a', '2:a']]);
 });
 
-test('a run that lost its lease, and whose number an operator has skipped meanwhile, is no ack', async () => {
+test('a run that lost its lease is not acked if an operator skipped its message meanwhile', async () => {
   const { clock, worker, state } = bench();
   const lost = worker({ faults: { 'commit 2': { kind: 'none', beforeMs: LEASE_MS + 3_000 } } }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -244,7 +244,7 @@ test('a run that lost its lease, and whose number an operator has skipped meanwh
   assert.equal(state().last, 1);
 });
 
-test('P8: held messages that cannot be read refuse the delivery, and nothing is decided without them', async () => {
+test('P8: a delivery returns retry and runs nothing if the held messages cannot be read', async () => {
   for (const code of ['UNREADABLE_STATE', 'STORE_UNAVAILABLE']) {
     const { clock, worker, runs, state } = bench();
     await worker().deliver(2);
@@ -260,7 +260,7 @@ test('P8: held messages that cannot be read refuse the delivery, and nothing is 
   }
 });
 
-test('a document that cannot be read refuses its messages: none runs, and none is held', async () => {
+test('if the stream document is unreadable, deliveries return retry and are neither run nor held', async () => {
   const { clock, worker, runs, heldNumbers } = bench();
   await worker().deliver(1);
   const unreadable = (store: Store): Store => ({
@@ -273,7 +273,7 @@ test('a document that cannot be read refuses its messages: none runs, and none i
   assert.deepEqual([runs, heldNumbers()], [['1:a'], []]);
 });
 
-test('P9: a batch that begins with a held message runs in the time of a delivery further back in the batch', async () => {
+test('P9: a new delivery runs the held message before it in the same batch', async () => {
   const { clock, worker, runs, contexts, state } = bench();
   await worker({ handler: failing('1', 1, () => retry(inProgressElsewhere('busy'))) }).deliver(1);
   await clock.advance(1_500);
@@ -281,7 +281,7 @@ test('P9: a batch that begins with a held message runs in the time of a delivery
   assert.deepEqual([runs, state().last, contexts.length], [['1:a', '1:a', '2:a'], 2, 3]);
 });
 
-test('P13: a batch of held messages goes on beyond the end of a page', async () => {
+test('P13: a batch of held messages can span several pages', async () => {
   const { clock, worker, runs } = bench({ pageSize: 8 });
   const { deliver } = worker();
   for (let number = 120; number > 1; number -= 1) await deliver(number);
@@ -303,7 +303,7 @@ test('P13: a batch of held messages goes on beyond the end of a page', async () 
   assert.ok(calls.held <= 18, `${calls.held} pages of 8`);
 });
 
-test('P15: a document that counts other than what is held is refused as unreadable', async () => {
+test('P15: a stream whose held count does not match its held messages is UNREADABLE_STATE', async () => {
   for (const held of [1, 3]) {
     const { clock, worker, store, state, runs } = bench();
     for (const number of [2, 3]) await worker().deliver(number);
@@ -314,7 +314,7 @@ test('P15: a document that counts other than what is held is refused as unreadab
   }
 });
 
-test('P15: a message that is held although the document was deleted keeps its number from another content', async () => {
+test('P15: a held message is not overwritten by other content after its stream document is deleted', async () => {
   const { clock, worker, store, runs } = bench();
   await worker().deliver(2);
   const deleted = (plain: Store): Store => ({
@@ -338,13 +338,13 @@ test('P15: a message that is held although the document was deleted keeps its nu
   assert.deepEqual(runs, []);
 });
 
-/** Fails for one number, as often as `times` says. */
+/** Creates a handler that fails `times` times for one sequence number. */
 function failing(number: string, times: number, outcome: () => Outcome): Handler {
   let left = times;
   return async (message) => (message.attributes.sequence === number && left-- > 0 ? outcome() : ack());
 }
 
-/** A bench whose large messages go to a payload store, which tells what is stored in it and not discarded. */
+/** Creates a bench with a payload store for large messages. `stored` returns the payloads that are not deleted yet. */
 function large(): Bench & Readonly<{ payloads: Readonly<{ stored(): ReadonlySet<string> }> }> {
   const stored = new Set<string>();
   let payloads: ReturnType<typeof memoryPayloads> | undefined;

@@ -11,33 +11,34 @@ export type Schedule = TrafficPlan &
   Readonly<{
     seed: number;
     workers: number;
-    /** Share of store calls that go wrong while faults are on. */
+    /** The fraction of store calls that fail while faults are injected. */
     faultRate: number;
     onPoison: 'block' | 'skip';
-    /** Whether an operator looks after streams that are blocked. */
+    /** Whether an operator resumes or skips blocked streams. */
     operated: boolean;
     onGap: 'wait' | 'skip';
-    /** Whether the outbox still has what was dropped. */
+    /** Whether the outbox can republish dropped messages. */
     repairs: boolean;
     /** Whether held messages wait in the payload store. */
     large: boolean;
-    /** Whether wake-ups come, so that not all is left to the sweep. */
+    /** Whether wake-ups are delivered in addition to sweeps. */
     woken: boolean;
     /** Messages are published in random order over this time. */
     spreadMs: number;
     /**
-     * Otherwise the first message of each number comes at once and in order, and only repeats and copies are spread.
+     * If true, the first copy of each message arrives immediately and in order. Only later copies are spread over
+     * `spreadMs`.
      */
     inTurn: boolean;
     /** The share of processes that use `fastHold` (default: none). */
     fastHold?: number;
     /** Whether the handler forwards in batch requests, as the `fifo` function does. */
     forwards?: boolean;
-    /** Where processes die more often than elsewhere. */
+    /** A crash point at which processes crash more often. */
     crashSite?: string;
   }>;
 
-/** Many processes get copies of the same numbers while the stream moves. */
+/** Settings in which many processes receive copies of the same messages while the stream advances. */
 export const RACING = {
   fastHold: 1,
   workers: 6,
@@ -54,9 +55,12 @@ export const RACING = {
 export const CONSUMER = 'simulated';
 export const SOURCE = 'sub';
 export const refOf = (key: string): StreamRef => ({ consumer: CONSUMER, source: SOURCE, key });
-/** More than the counted failures of a message that succeeds in the end: of at most five, the last three. */
+/**
+ * Higher than the counted failures of any message that eventually succeeds. It fails at most five times, and only the
+ * last three count.
+ */
 export const MAX_ATTEMPTS = 4;
-/** One error for all: each new one would cost a stack trace. */
+/** Shared by all deliveries, because each new error would capture a stack trace. */
 const OVER = new Error('the time of the delivery is over');
 export function contextFor(clock: VirtualClock, limitMs: number, consumer = CONSUMER): Context {
   const controller = new AbortController();

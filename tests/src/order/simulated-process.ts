@@ -1,6 +1,6 @@
 /**
- * One consumer process of a simulation: the stage, its sweep, its wake-ups and its operator, over requests that go wrong.
- * Once it has died nothing that it waits for is ever answered.
+ * A simulated consumer process with the ordering middleware, its sweep, wake-ups and operator actions. Its requests can
+ * fail. After it crashes, its pending calls never settle.
  */
 import { compose } from '#shared/core/compose.ts';
 import type { Context } from '#shared/core/handler.ts';

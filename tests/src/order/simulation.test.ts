@@ -1,7 +1,8 @@
 /**
- * Random schedules over several processes. Whatever happens to the processes and to the store's replies, the first runs
- * of a stream are 1, 2, 3, …, a repeat happens only after a lost lease, nothing is lost, and in the end every stream is
- * drained, visibly blocked, or waits for a number that no publisher has.
+ * Runs random schedules over several processes. Under any crashes and store faults, these invariants must hold:
+ * - The first runs of a stream's messages are in order.
+ * - A message repeats only after a lost lease, and no message is lost.
+ * - Every stream ends drained, visibly blocked, or waiting for a message that no publisher has.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,10 +15,10 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
 import { DEAD_LETTER, everyPlace, isSeldom, PUBLISH } from './places.ts';
 
-/** `npm run test:deep` takes as many, and demands deaths at each place. */
+/** `npm run test:deep` runs this many schedules and requires crashes at every crash point. */
 const DEEP = 3_000;
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
-/** The same each time; another one is asked for with TEST_SEED. A failure prints its schedule. */
+/** The seed is fixed unless TEST_SEED overrides it. A failure prints its schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 const places = everyPlace();
 
@@ -45,7 +46,7 @@ const plans = (faultRate: fc.Arbitrary<number>): fc.Arbitrary<Schedule> =>
     fastHold: fc.constantFrom(0, 0.5, 1),
   });
 
-// Thousands of errors are made and thrown away here; their stacks would cost more than the schedules.
+// Thousands of errors are created and discarded here. Their stack traces would take longer than the schedules.
 Error.stackTraceLimit = 0;
 
 type Found = Readonly<{ crashes: Tally; faults: number; repeats: number }>;
@@ -69,10 +70,10 @@ async function search(): Promise<Found> {
   return { crashes, faults, repeats };
 }
 
-// Before the first test: from then on node:test follows every promise, which takes a third of the time.
+// The search runs before the first test. After that, node:test tracks every promise, which takes a third of the time.
 const [found] = await Promise.allSettled([search()]);
 
-test('keeps every promise in random schedules with crashes, stalls, poison, gaps and a reset counter', () => {
+test('the ordering invariants hold in random schedules with crashes, poison, gaps and counter resets', () => {
   if (found.status === 'rejected') throw found.reason;
   const { faults, repeats } = found.value;
   // A search without a fault or a repeat would prove nothing.
@@ -80,13 +81,13 @@ test('keeps every promise in random schedules with crashes, stalls, poison, gaps
   assert.ok(repeats > 0, 'no schedule repeated a number');
 });
 
-test('processes died often at each place where the protocol waits for another party', (context) => {
+test('the deep search crashes processes often at every crash point of the ordering protocol', (context) => {
   if (RUNS < DEEP) return context.skip('needs npm run test:deep');
   if (found.status === 'rejected') throw found.reason;
   const { crashes } = found.value;
   const counts = places.map((place) => [`at ${place}`, crashes.of(place)] as const);
   diedEverywhere(context, counts, true);
-  // A place that the sources do not show would never be chosen for a death.
+  // A crash point that the source scan misses would never be targeted.
   const unknown = crashes.places().filter((place) => !places.includes(place) && !isSeldom(place));
   assert.deepEqual(unknown, []);
 });
@@ -97,7 +98,7 @@ async function checked(plan: Schedule, crashes?: Tally): Promise<Simulated> {
   return run;
 }
 
-test('runs every number once when nothing goes wrong', async () => {
+test('every message runs once if there are no faults', async () => {
   await fc.assert(
     fc.asyncProperty(plans(fc.constant(0)), async (plan) => {
       const calm = { ...plan, fatal: 0 };
@@ -108,7 +109,7 @@ test('runs every number once when nothing goes wrong', async () => {
   );
 });
 
-test('keeps every promise when fast holds race with the owner of a stream', async (context) => {
+test('the ordering invariants hold when fast holds race with the owner of a stream', async (context) => {
   const total = { applied: 0, leftovers: 0 };
   await fc.assert(
     fc.asyncProperty(plans(fc.constantFrom(0, 0.03, 0.08)), async (drawn) => {
@@ -124,7 +125,7 @@ test('keeps every promise when fast holds race with the owner of a stream', asyn
   assert.ok(total.leftovers > 0, 'no fast hold landed after its number had passed');
 });
 
-test('keeps every promise when consecutive numbers share a Publish request', async (context) => {
+test('the ordering invariants hold when consecutive messages share a Publish request', async (context) => {
   const total = { requests: 0, failed: 0 };
   const counting: Mutation = {
     publishBatch: (send) => (messages) => {
@@ -152,12 +153,12 @@ test('keeps every promise when consecutive numbers share a Publish request', asy
   assert.ok(total.failed > 0 && total.requests > total.failed, 'batch requests must both fail and succeed');
 });
 
-/** A schedule in which what leads to one of the rarer places happens often, and processes die there. */
+/** Adjusts a schedule so that processes often reach the given rare crash point and crash there. */
 function aimedAt(plan: Schedule, crashSite: string): Schedule {
   const aimed: Schedule = {
     ...plan,
     crashSite,
-    // Faults elsewhere keep processes from getting there.
+    // Frequent faults elsewhere would keep processes from reaching the crash point.
     faultRate: Math.min(plan.faultRate, 0.03),
     numbers: 8,
     fatal: 0.3,
@@ -172,13 +173,13 @@ function aimedAt(plan: Schedule, crashSite: string): Schedule {
   if (crashSite === PUBLISH) return { ...aimed, forwards: true, fatal: 0.1, dropped: 0 };
   if (crashSite === DEAD_LETTER) return { ...aimed, fatal: 0.6, onPoison: 'skip' };
   if (crashSite.startsWith('gaps')) {
-    // Each number is missing with its neighbours, and nothing else stops the stream before it.
+    // Drops many messages and disables failures, so that only gaps stop the stream.
     const repairs = plan.seed % 2 === 0;
     return { ...aimed, fatal: 0, failing: 0, dropped: 0.5, onGap: 'skip', repairs };
   }
   if (crashSite.startsWith('stored-form')) return { ...aimed, large: true };
   if (crashSite.startsWith('fast-hold')) return { ...aimed, ...RACING };
-  // Processes meet each other in one stream.
+  // Makes several processes contend for one stream.
   if (/^(cycle|reads)/.test(crashSite)) return { ...aimed, workers: 4, keys: 1, fatal: 0, dropped: 0 };
   return aimed;
 }

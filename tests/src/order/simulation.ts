@@ -1,6 +1,6 @@
 /**
- * Several workers, one store and one Pub/Sub on virtual time: random deliveries, duplicates, crashes, stalls, lost
- * replies, poison, numbers that never come, and an operator, all drawn from a seed.
+ * Simulates several workers, one store and Pub/Sub in virtual time. A seed determines the deliveries, duplicates,
+ * crashes, stalls, lost replies, poison messages, missing messages and operator actions.
  */
 import { type VirtualClock, virtualClock } from '#shared/testing/virtual-clock.ts';
 import type { Context } from '#shared/core/handler.ts';
@@ -24,7 +24,7 @@ export type Simulated = Readonly<{
   traffic: Traffic;
   settled: ReadonlyMap<string, Outcome>;
   deliveries: ReadonlyMap<string, number>;
-  /** Contents whose dead letter the consumer or the operator has published. */
+  /** The contents of the messages that the consumer or the operator has dead-lettered. */
   deadLettered: ReadonlySet<string>;
   store: ReturnType<typeof watchedStore>;
   recording: Recording;
@@ -33,11 +33,11 @@ export type Simulated = Readonly<{
 }>;
 
 const ACK_DEADLINE_MS = 30_000;
-/** So that every message that is held is too large for the store. */
+/** A size limit that sends every held message to the payload store. */
 const LEAST_BYTES = 1;
 const SWEEP_EVERY_MS = 10_000;
 const OPERATED_EVERY_MS = 15_000;
-/** By half an hour after the last fault everything must have come to an end. */
+/** All work must finish within half an hour of the last fault. */
 const LIMIT_MS = FAULTS_END_MS + 1_800_000;
 
 export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?: Tally): Promise<Simulated> {
@@ -73,7 +73,7 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
       expire();
     });
   }
-  /** Any process may be asked to visit a key by then. */
+  /** Schedules a wake-up for the stream on a random process. */
   function wake(key: string, atMs: number): void {
     clock.after(atMs - clock.now(), () => {
       const process = worker();
@@ -85,7 +85,7 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
     const process = worker();
     if (process.alive()) void process.sweep(context(50_000)).catch(() => undefined);
   };
-  /** Resumes streams whose message can succeed; skips the others. */
+  /** For each blocked stream, randomly either fixes its message and resumes, or skips the message. */
   const operate = async (): Promise<void> => {
     clock.after(OPERATED_EVERY_MS, () => void operate().catch(() => undefined));
     const process = worker();
@@ -134,7 +134,7 @@ export async function simulate(plan: Schedule, mutation: Mutation = {}, crashes?
   };
 }
 
-/** Nothing more will happen to the key: drained, blocked with no operator to help, or waiting for ever. */
+/** Whether the stream is in a final state: drained, blocked without an operator, or waiting forever. */
 function isQuiet(plan: Schedule, store: MemoryStreams, key: string): boolean {
   const ref = refOf(key);
   const state = store.stateOf(ref);

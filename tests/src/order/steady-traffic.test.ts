@@ -13,7 +13,7 @@ for (const [what, first] of [
   ['has failed', async () => FAILED],
   ['was left by a dead process', () => new Promise<never>(() => {})],
 ] as const) {
-  test(`P19: a number that ${what} is started while messages come faster than commits`, async () => {
+  test(`P19: a message that ${what} is retried even if deliveries arrive faster than commits`, async () => {
     const { clock, worker, state, runs } = bench();
     void worker({ handler: first }).deliver(1);
     await clock.advance(LEASE_MS + 2_000);
@@ -32,7 +32,7 @@ for (const [what, first] of [
   });
 }
 
-test('P19: a visit does not wait for a batch that was planned without it', async () => {
+test('P19: a sweep does not wait for a batch that a delivery has already planned', async () => {
   const { clock, worker, state, store, runs } = bench();
   await clock.until(worker().deliver(2));
   await clock.until(worker().streams.skip(REF, 1));
@@ -47,7 +47,7 @@ test('P19: a visit does not wait for a batch that was planned without it', async
   assert.deepEqual([due, done, runs, state().last], [1, 0, ['2:a'], 1]);
 });
 
-test('P20: the end of a sweep cuts no handler short that needs less than half of it', async () => {
+test("P20: a sweep's deadline never aborts a handler that needs less than half of the sweep's time", async () => {
   const { clock, worker, runs, state } = bench({ lease: '5m', retry: { maxAttempts: 2 } });
   const keys = Array.from({ length: 30 }, (_, index) => `k${index}`);
   const failing = worker({ handler: async () => FAILED });
@@ -63,7 +63,7 @@ test('P20: the end of a sweep cuts no handler short that needs less than half of
   assert.deepEqual([runs.length, keys.filter((key) => state(key).last !== 2)], [60, []]);
 });
 
-test('P20: gaps whose repair is slow leave time for what is due', async () => {
+test('P20: slow gap repairs leave the sweep time to run due messages', async () => {
   const republish = async (): Promise<never> => {
     await sleep(clock, 10_000);
     throw storeUnavailable('the outbox is silent');
@@ -77,7 +77,7 @@ test('P20: gaps whose repair is slow leave time for what is due', async () => {
   assert.deepEqual([state().last, isWhole], [1, false]);
 });
 
-test('P18: held messages that have run are counted although the running one outlasts the stop', async () => {
+test('P18: stop() records completed held messages even if the running handler outlasts it', async () => {
   const { clock, worker, state } = bench({ lease: '60s' });
   const { deliver, streams } = worker({
     handler: ({ attributes }) => sleep(clock, attributes.sequence === '5' ? 15_000 : 10).then(() => ack()),
@@ -89,7 +89,7 @@ test('P18: held messages that have run are counted although the running one outl
   assert.equal(state().last, 4);
 });
 
-test('a stream whose gap has closed is not listed as waiting while batch follows batch', async () => {
+test('a busy stream is not counted as waiting after its gap has closed', async () => {
   const { clock, worker, store } = bench();
   const { deliver } = worker({ callMs: 30, handler: () => sleep(clock, 200).then(() => ack()) });
   await clock.until(deliver(2));
@@ -100,7 +100,7 @@ test('a stream whose gap has closed is not listed as waiting while batch follows
   assert.equal(await clock.until(store.count(CONSUMER, 'waiting')), 0);
 });
 
-test('a wake-up that opens a stream at its counter runs it too', async () => {
+test("a wake-up that sets a stream's start from its counter also runs the held message", async () => {
   const { clock, worker, state } = bench({ start: { read: async () => ({ next: 11, epoch: 'e' }) } });
   const { deliver, streams } = worker();
   await clock.until(deliver(10));
@@ -109,7 +109,7 @@ test('a wake-up that opens a stream at its counter runs it too', async () => {
   assert.equal(state().last, 10);
 });
 
-test('P19: a visit ends when its stream has caught up, although the traffic goes on', async () => {
+test('P19: a sweep leaves a stream when it has caught up, even if messages keep arriving', async () => {
   const { clock, worker } = bench();
   await clock.until(worker({ handler: async () => FAILED }).deliver(1));
   await clock.advance(3_000);
@@ -123,7 +123,7 @@ test('P19: a visit ends when its stream has caught up, although the traffic goes
   assert.equal(done, 1);
 });
 
-test('P16: other streams go on when a number that ran alone ends in the second half of its sweep', async () => {
+test('P16: other streams continue after an exclusive run ends in the second half of its sweep', async () => {
   const { clock, worker, state } = bench({ lease: '60s', retry: { maxAttempts: 2 } });
   void worker({ handler: () => new Promise<never>(() => {}) }).deliver(1);
   await clock.advance(63_000);
@@ -141,7 +141,7 @@ test('P16: other streams go on when a number that ran alone ends in the second h
   assert.equal(state('other').last, 1);
 });
 
-test('P20: a repair that never answers takes no time from a handler, and the sweep ends', async () => {
+test("P20: a hung gap repair neither shortens a handler's time nor keeps the sweep from ending", async () => {
   const { clock, worker, state } = bench({
     lease: '60s',
     gap: { repair: { republish: () => new Promise(() => {}) } },
@@ -155,7 +155,7 @@ test('P20: a repair that never answers takes no time from a handler, and the swe
   assert.deepEqual([state().last, isWhole], [1, false]);
 });
 
-test('P18: a stop during the commit of a checkpoint gets a checkpoint of its own', async () => {
+test("P18: stop() writes another checkpoint if it is called during a checkpoint's commit", async () => {
   const { clock, worker, state } = bench({ lease: '60s' });
   for (const number of [2, 3]) await clock.until(worker().deliver(number));
   const { deliver, streams } = worker({
