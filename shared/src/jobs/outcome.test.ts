@@ -9,14 +9,14 @@ const end = (outcome: JobOutcome) =>
   endOf(outcome, { attempt: 1 } as Job, { minMs: 1_000, maxMs: 9_000 }, 0.5);
 const asking = (retryAfterMs: number) => new TransientError('RATE', 'later', { retryAfterMs });
 
-test('a pause that is none gives way to the backoff', () => {
+test("an invalid retry delay falls back to the role's backoff", () => {
   const error = new TransientError('RATE', 'later');
   for (const odd of [retry(error, '1.5s'), retry(asking(NaN)), retry(asking(Infinity)), retry(asking(-1))])
     assert.deepEqual(end(odd), end(retry(error)));
   assert.partialDeepStrictEqual(end(retry(asking(20.5))), { ending: { delayMs: 21 } });
 });
 
-test('a delay that is none, and a payload that was not awaited, are faults of the job', () => {
+test('checkJobs rejects an invalid delay and a payload that is an unawaited promise', () => {
   for (const odd of [{ after: '1.5h' }, { payload: Promise.resolve(1) as never }] as const)
     assert.throws(() => checkJobs([{ role: 'r', kind: 'k', payload: 1, ...odd }]), { code: 'INVALID_JOB' });
 });

@@ -11,11 +11,11 @@ const checked = (change: Partial<Recurrence> = {}) => {
   assert.ok(one !== undefined);
   return one;
 };
-/** Hours at which jobs are made, for one that was decided up to the start and is looked at then. */
+/** Returns the hours for which jobs are created at `nowMs`, if the recurrence's progress is at `START_MS`. */
 const made = (change: Partial<Recurrence>, nowMs: number): readonly number[] | undefined =>
   dueOf(checked(change), START_MS, nowMs)?.dueTimes.map((at) => (at - START_MS) / HOUR_MS);
 
-test('a due time that is seen in time is made by each policy, and none is made before it', () => {
+test('every missed policy creates a job for a due time that is on schedule, and none before it', () => {
   for (const missed of ['skip', 'one', 'all'] as const) {
     assert.equal(made({ missed }, hour(1) - 1), undefined);
     assert.deepEqual(made({ missed }, hour(1)), [1]);
@@ -23,7 +23,7 @@ test('a due time that is seen in time is made by each policy, and none is made b
   }
 });
 
-test('of missed due times none is made, the newest, or the newest of them up to the limit', () => {
+test('for missed due times, "skip" creates no job, "one" the newest, and "all" up to missedLimit', () => {
   const late = hour(5) + 60_000;
   assert.deepEqual(made({ missed: 'skip' }, late), []);
   assert.deepEqual(made({}, late), [5], 'one is the default');
@@ -31,13 +31,13 @@ test('of missed due times none is made, the newest, or the newest of them up to 
   assert.deepEqual(made({ missed: 'all', missedLimit: 2 }, late), [4, 5]);
 });
 
-test('where one is on time, it is made, and of the missed ones those that the policy says beside it', () => {
+test('if the newest due time is on schedule, only the policy "all" also runs the missed times', () => {
   assert.deepEqual(made({ missed: 'skip' }, hour(5)), [5]);
   assert.deepEqual(made({ missed: 'one' }, hour(5)), [5]);
   assert.deepEqual(made({ missed: 'all', missedLimit: 2 }, hour(5)), [3, 4, 5]);
 });
 
-test('all due times of a minute are on time, for an expression with seconds', () => {
+test('every due time of the last minute counts as on schedule for a cron expression with seconds', () => {
   for (const missed of ['skip', 'one'] as const) {
     const due = dueOf(checked({ missed, cron: '*/20 * * * * *' }), START_MS, START_MS + 59_999);
     assert.deepEqual(
@@ -47,26 +47,26 @@ test('all due times of a minute are on time, for an expression with seconds', ()
   }
 });
 
-test('all is decided up to the newest due time, also where none is made', () => {
+test('dueOf advances the progress to the newest due time even if it creates no job', () => {
   assert.deepEqual(dueOf(checked({ missed: 'skip' }), START_MS, hour(5) + 90_000), {
     toMs: hour(5),
     dueTimes: [],
   });
 });
 
-test('a due time of more than 7 days ago is made by no policy', () => {
+test('dueOf creates no job for a due time that is 7 days old or older', () => {
   const monthly = { cron: '0 0 2 * *', missed: 'all' } as const;
   assert.deepEqual(made(monthly, hour(24 * 8) - 1), [24]);
   assert.deepEqual(made(monthly, hour(24 * 8)), []);
 });
 
-test('the key of a job is its recurrence and the due time, in whatever time zone', () => {
+test('the key of a recurring job has its role, name and UTC due time, regardless of the time zone', () => {
   const key = keyOf(checked({ timeZone: 'Asia/Tokyo' }).id, hour(1));
   assert.equal(key, 'recurring r nightly 2030-01-01T01:00:00.000Z');
   assert.notEqual(checked({ timeZone: 'Asia/Tokyo' }).id.cron, checked().id.cron);
 });
 
-test('a payload may depend on the due time', () => {
+test("a recurring job's payload can be a function of the due time", () => {
   const one = checked({
     payload: (at) => ({ day: at.toISOString().slice(0, 10) }),
     priority: 2,
@@ -76,7 +76,7 @@ test('a payload may depend on the due time', () => {
   assert.deepEqual(one.jobAt(START_MS), job);
 });
 
-test('what is no recurrence is refused at the start, with its path', () => {
+test('checkRecurrences rejects an invalid recurrence and names its path', () => {
   const throwing = (): never => {
     throw new Error('no day');
   };

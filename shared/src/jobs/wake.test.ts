@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
 import { coalesced } from './wake.ts';
 
-test('a burst of wake-ups is two calls: the first at once, the last after the pause; each role has its own', async () => {
+test('coalesced reduces a burst of wake-ups for a role to one immediate and one delayed call', async () => {
   const clock = virtualClock();
   const sent: [string, number][] = [];
   const wake = coalesced(clock, 100, async (role) => void sent.push([role, clock.monotonic()]));
@@ -27,7 +27,7 @@ test('a burst of wake-ups is two calls: the first at once, the last after the pa
   assert.ok(sent.length <= 3 + 11, `${sent.length} calls in 1.1 s`);
 });
 
-test('a wake-up that fails is left to the poll, and the next one is sent', async () => {
+test('coalesced ignores a failed wake-up and still sends the next', async () => {
   const clock = virtualClock();
   let calls = 0;
   const wake = coalesced(clock, 100, async () => {

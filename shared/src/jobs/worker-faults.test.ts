@@ -1,4 +1,4 @@
-/** A worker whose store hangs or is unreachable, and whose handlers call services that fail. */
+/** Tests a worker whose store hangs or is unreachable, or whose handlers call failing services. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
@@ -50,12 +50,12 @@ function setUp() {
   const ends = (): string[] =>
     table.log.map(({ state, attempts, crashes }) => `${state} ${attempts} ${crashes}`);
   const logged = (name: string): LogFields[] => lines.filter(({ event }) => event === name);
-  /** Works for as many milliseconds as the payload gives. */
+  /** A handler that takes as many milliseconds as its payload specifies. */
   const work: JobHandler = ({ payload }) => sleep(clock, Number(payload)).then(() => ack());
   return { clock, table, direct, queue, net, start, submit, ends, logged, work };
 }
 
-test('a hung exchange costs no job its lease, and other jobs are claimed beside it', async () => {
+test('during a hung exchange call, the worker keeps its leases and claims other jobs', async () => {
   const { clock, net, start, submit, ends, work } = setUp();
   await submit({ payload: 60_000 });
   start(work);
@@ -115,7 +115,7 @@ for (const [how, fault] of [
   });
 }
 
-test('a real crash is judged after the grace period, and the dead job is logged', async () => {
+test('after a store outage, a real crash is detected once the grace period ends and is logged', async () => {
   const { clock, direct, net, start, submit, ends, logged, work } = setUp();
   await submit({ maxAttempts: 1 });
   const claim = { roles: [{ role: 'r', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
@@ -168,7 +168,7 @@ test('countRemoteFailures makes HTTP errors count, but not a store outage or a m
   );
 });
 
-test('a settlement that meets contention is sent again, and the handler does not run again', async () => {
+test('the worker resends a settlement after contention without running the handler again', async () => {
   const { clock, direct, start, submit, ends } = setUp();
   let [runs, conflicts] = [0, 3];
   const exchange: Store['exchange'] = async (owner, call, what) => {
@@ -191,7 +191,7 @@ test('a settlement that meets contention is sent again, and the handler does not
   assert.deepEqual([runs, ends()], [1, ['done 1 0']]);
 });
 
-test('a payload that has no JSON text is rejected with the path of the value', async () => {
+test('submit rejects a payload with a bigint and names the path of the value', async () => {
   const { submit } = setUp();
   for (const value of [1n, 2n ** 60n]) {
     const submitting = submit({ payload: { items: [value] } as never });
@@ -199,7 +199,7 @@ test('a payload that has no JSON text is rejected with the path of the value', a
   }
 });
 
-test('cleanup continues without a pause of a minute while a backlog remains', async () => {
+test('cleanup runs again without its one-minute wait while expired records remain', async () => {
   const { clock, start, work } = setUp();
   const backlog = { left: 90_000, calls: 0 };
   // The database stores delete at most 20,000 records in one call.

@@ -17,14 +17,14 @@ type Handle = (job: Job, context: JobContext<MemoryJobTransaction>) => Promise<J
 const never = (): Promise<never> => new Promise(() => {});
 const LEASE = { lease: '30s', runTimeout: '10m', retry: { min: '10s', max: '1m' } } as const;
 
-/** One worker of role `r` over the memory store, and what it did. */
+/** Starts one worker for role `r` on the in-memory store, and records its requests and log lines. */
 function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits) {
   const clock = virtualClock();
   const table = memoryJobTable();
   const lost = new Set<string>();
   const sent: string[] = [];
   const beforeReply: (() => Promise<void>)[] = [];
-  /** `lost` names requests whose reply is lost, once. */
+  /** Drops the next response to each request that is named in `lost`. */
   const network = async <Value>(request: string, send: () => Promise<Value>): Promise<Value> => {
     sent.push(request);
     const value = await send();
@@ -60,7 +60,7 @@ function world(handle: Handle, options: WorkerOptions = {}, limits?: RoleLimits)
   return { clock, table, store, other, running, enqueue, ends, events, lost, sent, beforeReply };
 }
 
-test('jobs are run once each, and no more at once than there are slots', async () => {
+test('a worker runs each job once and never exceeds its concurrency', async () => {
   let [atOnce, most, runs] = [0, 0, 0];
   const { clock, running, enqueue, ends } = world(
     async () => {
@@ -78,7 +78,7 @@ test('jobs are run once each, and no more at once than there are slots', async (
   await running.stop();
 });
 
-test('a failure is tried again after its backoff, and is dead after the last attempt', async () => {
+test('a failing job is retried with backoff and is dead after its last attempt', async () => {
   const at: number[] = [];
   const { clock, table, enqueue, ends, events, running } = world(async () => {
     at.push(clock.monotonic());
@@ -87,7 +87,7 @@ test('a failure is tried again after its backoff, and is dead after the last att
   await enqueue({});
   await clock.advance(120_000);
   const pauses = at.slice(1).map((time, index) => time - (at[index] ?? 0));
-  // Three quarters of 10 s and of 20 s, and at most 2.4 s until a worker sees it.
+  // With jitter, the backoffs are 75% of 10 s and of 20 s. A worker takes up to 2.4 s more to claim the job.
   assert.equal(pauses.length, 2);
   assert.ok(
     pauses[0]! >= 7_500 && pauses[0]! <= 9_900 && pauses[1]! >= 15_000 && pauses[1]! <= 17_400,
@@ -101,7 +101,7 @@ test('a failure is tried again after its backoff, and is dead after the last att
   await running.stop();
 });
 
-test('what can never succeed is dead at once, and what is not the fault of the job costs no attempt', async () => {
+test('a permanent error makes a job dead at once, and an outage or missing handler uses no attempt', async () => {
   const outcomes: Readonly<Record<string, () => Promise<JobOutcome>>> = {
     permanent: () => Promise.reject(new PermanentError('NEVER', 'no')),
     given: async () => deadLetter(new TransientError('GIVEN_UP', 'no')),
@@ -127,7 +127,7 @@ test('what can never succeed is dead at once, and what is not the fault of the j
   await running.stop();
 });
 
-test('a job commits its writes, its messages and its next job with its end', async () => {
+test("a job's writes, messages and follow-up job commit together with its completion", async () => {
   const { clock, table, store, enqueue, ends, running } = world(async (job, context) => {
     if (job.payload === 'next') return ack();
     (await context.transaction()).set('scene', 42);
@@ -141,7 +141,7 @@ test('a job commits its writes, its messages and its next job with its end', asy
   await running.stop();
 });
 
-test('what fails leaves nothing of what it wrote', async () => {
+test('the writes of a failed run are rolled back', async () => {
   const { clock, store, enqueue, ends, running } = world(async (job, context) => {
     (await context.transaction()).set('scene', job.attempt);
     return job.attempt === 1 ? retry(new TransientError('BROKEN', 'no')) : ack();
@@ -154,7 +154,7 @@ test('what fails leaves nothing of what it wrote', async () => {
   await running.stop();
 });
 
-test('a next job whose key belongs to another one makes the job dead', async () => {
+test("a job is dead with KEY_CONFLICT if its follow-up job's key belongs to a different job", async () => {
   const { clock, table, enqueue, running } = world(async () =>
     complete({ enqueue: [{ role: 'other', kind: 'k', payload: 2, key: 'a' }] }),
   );
@@ -167,7 +167,7 @@ test('a next job whose key belongs to another one makes the job dead', async () 
   await running.stop();
 });
 
-test('T2: a claim whose reply is lost is worked once, without waiting for its lease', async () => {
+test('T2: jobs whose claim response is lost run once, without waiting for the lease to expire', async () => {
   let runs = 0;
   const { clock, enqueue, ends, lost, running } = world(async () => {
     runs += 1;
@@ -181,13 +181,13 @@ test('T2: a claim whose reply is lost is worked once, without waiting for its le
   await running.stop();
 });
 
-test('T9: after the deadline the signal is aborted, the token is refused, and so is the commit', async () => {
+test('T9: after the lease expires, the signal aborts, fencingToken throws and nothing commits', async () => {
   const seen: unknown[] = [];
   const { clock, store, enqueue, running } = world(async (_job, context) => {
     const tx = await context.transaction();
     tx.set('late', true);
     const before = [context.signal.aborted, context.fencingToken !== ''];
-    // The store answers no renewal: the deadline passes.
+    // The store rejects every renewal, so the lease expires.
     isAway = true;
     await new Promise<void>((resolve) => clock.after(31_000, resolve));
     seen.push(...before, context.signal.aborted);
@@ -210,12 +210,12 @@ test('T9: after the deadline the signal is aborted, the token is refused, and so
   await stopping;
 });
 
-test('T9: a machine that was suspended for its lease commits nothing for the run, and the job is run again', async () => {
+test('T9: a run on a machine that was suspended for a whole lease commits nothing and is repeated', async () => {
   const seen: unknown[] = [];
   const { clock, store, enqueue, ends, running } = world(async (_job, context) => {
     const tx = await context.transaction();
     tx.set('from', seen.length);
-    // The monotonic clock and its timers stand still meanwhile.
+    // The monotonic clock and its timers do not advance during a suspension.
     if (seen.length === 0) clock.suspend(30_000);
     seen.push(context.signal.aborted);
     return ack();
@@ -226,7 +226,7 @@ test('T9: a machine that was suspended for its lease commits nothing for the run
   await running.stop();
 });
 
-test('T15: a completion whose reply is lost is sent again and changes nothing more', async () => {
+test('T15: a completion whose response is lost is resent, and the job completes only once', async () => {
   const { clock, table, enqueue, ends, lost, events, running } = world(async () => {
     lost.add('exchange');
     return ack();
@@ -237,7 +237,7 @@ test('T15: a completion whose reply is lost is sent again and changes nothing mo
   await running.stop();
 });
 
-test('T15: a commit whose reply is lost counts, and its writes are made once', async () => {
+test('T15: a commit whose response is lost completes the job, and its writes happen once', async () => {
   let runs = 0;
   const { clock, store, enqueue, ends, lost, running } = world(async (_job, context) => {
     runs += 1;
@@ -267,7 +267,7 @@ test('T17: a cancellation aborts a running job within a third of its lease', asy
   await running.stop();
 });
 
-test('T19: without a listener a job is claimed with the next poll; with one, at once', async () => {
+test('T19: a job is claimed at the next poll, or immediately after a wake-up for its role', async () => {
   const at: number[] = [];
   const { clock, other, enqueue, running } = world(async () => {
     at.push(clock.monotonic());
@@ -287,7 +287,7 @@ test('T19: without a listener a job is claimed with the next poll; with one, at 
   await running.stop();
 });
 
-test('T19: a wake-up that overtakes the reply to an empty claim causes another claim', async () => {
+test('T19: a wake-up that arrives before the response to an empty claim triggers another claim', async () => {
   const { clock, other, enqueue, ends, running, beforeReply } = world(async () => ack());
   await clock.advance(10_050);
   beforeReply.push(async () => {
@@ -300,7 +300,7 @@ test('T19: a wake-up that overtakes the reply to an empty claim causes another c
   await running.stop();
 });
 
-test('a suspect whose handler outlives its run keeps other suspects away until its runTimeout', async () => {
+test('a suspect whose handler ignores the abort blocks other suspects until its runTimeout', async () => {
   const started: string[] = [];
   const { clock, table, other, enqueue, running } = world(
     ({ id }) => {
@@ -321,7 +321,7 @@ test('a suspect whose handler outlives its run keeps other suspects away until i
   await clock.until(running.stop());
 });
 
-test('T21: a worker that is stopped claims no more, lets runs end in their grace, and releases the others', async () => {
+test('T21: stop claims no more jobs, waits for closeTimeout and then releases unfinished jobs', async () => {
   const ended: unknown[] = [];
   const { clock, table, enqueue, ends, running } = world(
     async (job, { signal }) => {
@@ -360,9 +360,9 @@ test('T21: a worker that is stopped claims no more, lets runs end in their grace
   );
 });
 
-test('T21: a second SIGTERM ends the grace', async (t) => {
+test('T21: a second SIGTERM aborts and releases running jobs immediately', async (t) => {
   const { clock, table, enqueue, running } = world(never, { drainOnSigterm: true });
-  // Without a listener of its own the test's process would be ended by the signal.
+  // Without a listener, the signal would end the test process.
   const ignore = (): void => {};
   process.on('SIGTERM', ignore);
   t.after(() => void process.off('SIGTERM', ignore));
@@ -384,7 +384,7 @@ test('T21: a second SIGTERM ends the grace', async (t) => {
   assert.deepEqual(process.listeners('SIGTERM'), [ignore]);
 });
 
-test('T22: a run beyond its time is aborted and counted, and its slot is free even if the handler is deaf', async () => {
+test('T22: a run that exceeds runTimeout uses an attempt and frees its slot, even if it ignores the abort', async () => {
   let runs = 0;
   const { clock, table, enqueue, ends, running } = world((job) => {
     runs += 1;
@@ -404,7 +404,7 @@ test('T22: a run beyond its time is aborted and counted, and its slot is free ev
   await running.stop();
 });
 
-test('workers make one recurring job for each due time and run it, also where the store loses replies', async () => {
+test('two workers create and run one recurring job per due time, even if store responses are lost', async () => {
   const days: unknown[] = [];
   const recurring = {
     tick: { cron: '*/5 * * * *', role: 'r', kind: 'k', payload: (at: Date) => at.toISOString() },
@@ -430,7 +430,7 @@ test('workers make one recurring job for each due time and run it, also where th
   await Promise.all([running.stop(), second.stop()]);
 });
 
-test('a payload that throws holds up its own recurrence alone, and is asked again', async () => {
+test('a payload function that throws delays only its own recurrence and is retried', async () => {
   let isBroken = false;
   const made: unknown[] = [];
   const brittle = (at: Date): string => {
@@ -459,7 +459,7 @@ test('a payload that throws holds up its own recurrence alone, and is asked agai
   await running.stop();
 });
 
-test('T35: workers of one role keep to its limit together, and go on at once when a run has ended', async () => {
+test("T35: workers share a role's running limit and claim again as soon as a run ends", async () => {
   let [atOnce, most] = [0, 0];
   const handle: Handle = async () => {
     atOnce += 1;
@@ -478,7 +478,7 @@ test('T35: workers of one role keep to its limit together, and go on at once whe
   await Promise.all([running.stop(), second.stop()]);
 });
 
-test('a worker refuses options that it does not have', () => {
+test('worker throws for an invalid or unknown option', () => {
   const store = memoryJobs();
   const role = { runTimeout: '1m', handle: {} } as const;
   for (const [roles, options, says] of [

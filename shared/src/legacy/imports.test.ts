@@ -1,4 +1,6 @@
-/** Deprecated aliases stay out of the current code, and the root entry point loads no vendor client. */
+/**
+ * Checks that current code does not import deprecated aliases, and that the root entry point loads no vendor client.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
@@ -19,7 +21,7 @@ test('only public/ imports legacy/, and nothing imports public/', async () => {
   assert.deepEqual([...new Set(importers)], ['public imports legacy']);
 });
 
-test('the root entry point loads no package but the OpenTelemetry API', async () => {
+test('the root entry point loads no package except the OpenTelemetry API', async () => {
   const program = `
     import { registerHooks } from 'node:module';
     const packages = new Set();

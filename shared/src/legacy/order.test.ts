@@ -43,14 +43,14 @@ test('inOrder keeps one stream across the subscriptions of a consumer', async ()
   assert.deepEqual(handled, [1, 2]);
 });
 
-test('inOrder acknowledges a repeat that is too old to compare', async () => {
+test('inOrder acknowledges a duplicate as stale if it is too old to compare', async () => {
   const { handled, send } = setUp();
   for (let number = 1; number <= 120; number += 1) await send(number);
   assert.deepEqual(await send(1), library.ack('stale'));
   assert.equal(handled.length, 120);
 });
 
-test('poison halts a stream until orders resumes it', async () => {
+test('a poison message halts its stream until orders().resume is called', async () => {
   const { handled, failing, send, sweep, admin } = setUp({ maxAttempts: 1 });
   failing.add(1);
   await send(2);
@@ -68,7 +68,7 @@ test('poison halts a stream until orders resumes it', async () => {
   assert.deepEqual(handled, [1, 2]);
 });
 
-test('poison: skip publishes a dead letter and continues', async () => {
+test('with poison: "skip", a poison message is dead-lettered and its stream continues', async () => {
   const publisher = memoryPublisher();
   const deadLetters = library.deadLettering(publisher, 'dead');
   const { handled, failing, send, sweep } = setUp({ maxAttempts: 1, poison: 'skip', deadLetters });
@@ -80,7 +80,7 @@ test('poison: skip publishes a dead letter and continues', async () => {
   assert.throws(() => setUp({ poison: 'block' as never }), /poison is "block"\. Expected: one of halt, skip/);
 });
 
-test('gaps.policy skips a gap after gaps.timeout, and orders skips one on request', async () => {
+test('a gap is skipped after gaps.timeout with the "skip" policy, or on request with orders().skip', async () => {
   const { clock, handled, send, sweep, admin } = setUp({ gaps: { policy: 'skip', timeout: '10s' } });
   await send(2);
   assert.equal((await sweep()).skipped, 0);
@@ -92,7 +92,7 @@ test('gaps.policy skips a gap after gaps.timeout, and orders skips one on reques
   assert.deepEqual(handled, [2, 4]);
 });
 
-test('a wake-up is requested by key after retryMin, and wakeOrder runs it', async () => {
+test('a failed message schedules a wake-up after retryMin, and wakeOrder retries the message', async () => {
   const queue = library.memoryTasks({ clock: virtualClock(Date.UTC(2030, 0, 1)) });
   const { clock, handled, failing, send, wake } = setUp({
     retryMin: '20s',
