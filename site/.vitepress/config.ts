@@ -12,10 +12,10 @@ export default defineConfig({
   cacheDir: 'build/cache',
   head: [['link', { rel: 'icon', href: '/icon.svg' }]],
   metaChunk: true,
-  // site.check.ts checks links with their anchors; a broken one must not keep a reader from the rest.
+  // site.check.ts checks links and anchors. A broken link must not stop the rest of the site from building.
   ignoreDeadLinks: true,
   markdown,
-  // The index of the search is one large file, which the first search loads.
+  // The search index is one large file, which is loaded at the first search.
   vite: { build: { chunkSizeWarningLimit: 4_000 } },
   themeConfig: {
     nav: [

@@ -1,4 +1,4 @@
-/** The API reference: a page for each entry point of the library, written by TypeDoc from the doc comments. */
+/** Generates the API reference with TypeDoc, with one page per entry point of the library. */
 import { readFileSync } from 'node:fs';
 import { join, normalize } from 'node:path';
 import {
@@ -16,13 +16,13 @@ import type { PluginOptions } from 'typedoc-plugin-markdown';
 import { currentModules } from '../../packaging/src/entry-points.ts';
 import { ROOT } from './pages.ts';
 
-/** That plugin has no declarations. */
+/** typedoc-plugin-missing-exports has no type declarations. */
 type MissingExportsOptions = Readonly<{ internalModule: string }>;
 
-/** Of each entry point, the page of the types that it refers to and does not export. */
+/** The name of the page that lists the types that an entry point refers to but does not export. */
 const SUPPORTING = 'supporting-types';
 
-/** Writes Markdown into `folder`. TypeDoc prints its warnings; resolves with their number. */
+/** Writes Markdown into `folder`. Returns the number of warnings and errors that TypeDoc printed. */
 export async function writeApi(folder: string): Promise<number> {
   const names = entryPoints();
   // oxlint-disable-next-line typescript/no-redundant-type-constituents -- the linter also runs without these packages
@@ -34,7 +34,7 @@ export async function writeApi(folder: string): Promise<number> {
     internalModule: SUPPORTING,
     out: folder,
     readme: 'none',
-    // `npm run check` does that, with the repository's own compiler.
+    // `npm run check` already checks the types, with the repository's own compiler.
     skipErrorChecking: true,
     disableSources: true,
     excludeExternals: true,
@@ -45,7 +45,7 @@ export async function writeApi(folder: string): Promise<number> {
     entryFileName: 'index',
     hidePageHeader: true,
     hideBreadcrumbs: true,
-    // TypeDoc and VitePress number equal headings differently.
+    // TypeDoc and VitePress number duplicate headings differently.
     useHTMLAnchors: true,
     anchorPrefix: 'api-',
     useCodeBlocks: true,
@@ -62,7 +62,7 @@ export async function writeApi(folder: string): Promise<number> {
     for (const module of context.project.children ?? [])
       module.name = names.get(fileOf(module)) ?? module.name;
     for (const each of exportsOf(context.project)) {
-      // TypeDoc takes the header of an index.ts for the comment of the first names that it exports.
+      // TypeDoc mistakes the header comment of an index.ts for the doc comment of its first exports.
       if (normalize(each.comment?.sourcePath ?? '') !== fileOf(each)) delete each.comment;
     }
     const functions = exportsOf(context.project).filter((each) => each.kindOf(ReflectionKind.Function));
@@ -73,7 +73,7 @@ export async function writeApi(folder: string): Promise<number> {
   const project = await app.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the library');
   app.validate(project);
-  // TypeDoc's own check would also ask for a comment on each method of each type.
+  // TypeDoc's built-in check would also require a comment on every method of every type.
   for (const each of exportsOf(project)) {
     if (![each, ...(each.signatures ?? [])].some((part) => part.hasComment())) {
       app.logger.warn(`${each.getFriendlyFullName()} has no doc comment`);
@@ -83,7 +83,10 @@ export async function writeApi(folder: string): Promise<number> {
   return app.logger.warningCount + app.logger.errorCount;
 }
 
-/** The name that a program imports, by source file. `/environment` and `/internal` are only for the deployables. */
+/**
+ * Maps each entry point's source file to its import name. `/environment` and `/internal` are omitted, because only the
+ * deployed services use them.
+ */
 function entryPoints(): ReadonlyMap<string, string> {
   const documented = [...currentModules()].filter(([entry]) => entry !== './environment');
   return new Map(documented.map(([entry, file]) => [file, entry.replace('.', 'pubsub-guarantees')]));
@@ -94,7 +97,10 @@ const exportsOf = ({ children = [] }: ProjectReflection): readonly DeclarationRe
     .flatMap((module) => module.children ?? [])
     .filter((each) => each.name !== SUPPORTING && !each.kindOf(ReflectionKind.Reference));
 
-/** A file's header says what it guarantees, and what a crash does: the file's first function shows it. */
+/**
+ * Prepends a file's header comment to the docs of its first function, because the header describes the guarantees and
+ * the crash behavior.
+ */
 function addHeader(file: string, functions: readonly DeclarationReflection[]): void {
   const source = readFileSync(file, 'utf8');
   const text = /^\/\*\*(.*?)\*\/\n(?!export)/s
@@ -107,7 +113,7 @@ function addHeader(file: string, functions: readonly DeclarationReflection[]): v
   if (text !== undefined) comment?.summary.unshift({ kind: 'text', text: `${text}\n\n` });
 }
 
-/** A type of options has comments on its members. As a whole it gets a link to its function. */
+/** Gives an options type without its own doc comment a description that links to its function. */
 function describeOptions(target: DeclarationReflection): void {
   for (const { type } of target.signatures?.flatMap(({ parameters = [] }) => parameters) ?? []) {
     const options = type?.type === 'reference' ? type.reflection : undefined;
@@ -120,7 +126,9 @@ function describeOptions(target: DeclarationReflection): void {
   }
 }
 
-/** Nearly every type is a `Readonly<{ … }>`, of which TypeDoc would show neither the members nor their comments. */
+/**
+ * Unwraps `Readonly<{ … }>`, which nearly every type uses. TypeDoc would otherwise hide the members and their comments.
+ */
 function showMembers(project: ProjectReflection): void {
   for (const each of Object.values(project.reflections)) {
     if ((each.isDeclaration() || each.isParameter()) && each.type) each.type = unwrapped(each.type);

@@ -10,7 +10,10 @@ const SITE = join(ROOT, 'site');
 const PAGES = join(SITE, 'build/pages');
 export const BUILT = join(SITE, 'build/site');
 
-/** Resolves with what is wrong with the sources; the site is built all the same. `more`: pages of a test. */
+/**
+ * Builds the site and returns the problems in its sources, which do not stop the build. A test can add pages with
+ * `more`.
+ */
 export async function buildSite(more: Files = new Map()): Promise<readonly string[]> {
   const problems: string[] = [];
   rmSync(PAGES, { recursive: true, force: true });
@@ -26,6 +29,9 @@ export async function buildSite(more: Files = new Map()): Promise<readonly strin
   return problems;
 }
 
-/** At the first free port from 4173 on. VitePress's own server would listen on every interface. */
+/**
+ * Serves the site on loopback, at the first free port from 4173. VitePress's own server would listen on every
+ * interface.
+ */
 export const serveSite = (): Promise<PreviewServer> =>
   preview({ root: SITE, appType: 'mpa', build: { outDir: BUILT }, preview: { host: '127.0.0.1' } });

@@ -1,6 +1,6 @@
 /**
- * Markdown as a code host shows it. VitePress makes a Vue template of each page, in which `<topic>` is an element
- * without its end and `{{name}}` an expression: here both stay text.
+ * Renders Markdown as a code host does. VitePress compiles each page to a Vue template, which would treat `<topic>` as
+ * an unclosed element and `{{name}}` as an expression. This configuration keeps both as text.
  */
 import { slug } from 'github-slugger';
 import type { MarkdownOptions } from 'vitepress';

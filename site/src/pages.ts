@@ -1,22 +1,25 @@
 /**
- * The repository's Markdown as pages of a site, at the same paths. The docs are written for a code host, where a link
- * may lead to a source file or a folder: each of those becomes a page too, so that the site is whole without a network.
+ * Converts the repository's Markdown files to site pages at the same paths. The docs can link to source files and
+ * folders, so those become pages too, and the site works offline.
  */
 import { existsSync, globSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join, relative } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 
-/** Pages and pictures, by their path in the site. */
+/** Pages and images, by their path in the site. */
 export type Files = Map<string, string | Buffer>;
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
 const PICTURE = /\.(?:png|jpe?g|gif|svg|webp)$/;
-/** Code is matched as well, so that what looks like a link in it stays as it is. */
+/** Also matches code spans and blocks, so that link-like text inside them is not rewritten. */
 const CODE_OR_LINK = /^ *(`{3,})[\s\S]*?^ *\1|`[^`\n]*`|(?<=\]\(|<img [^>]*src=")([^)"\s]+)/gm;
 const LANGUAGES = new Set(['ts', 'js', 'json', 'py', 'go', 'java', 'sh', 'sql', 'tf', 'xml', 'yaml', 'yml']);
 
-/** The README, all of `docs/`, and whatever their links reach. `warn` gets each link that leads to no file. */
+/**
+ * Returns pages for the README, all of `docs/`, and every file that they link to. `warn` is called for each broken
+ * link.
+ */
 export function repositoryPages(warn: (problem: string) => void): Files {
   const files: Files = new Map();
   const docs = globSync('docs/**/*.md', { cwd: ROOT }).map((path) => path.replaceAll('\\', '/'));
@@ -41,13 +44,13 @@ export function repositoryPages(warn: (problem: string) => void): Files {
           link === undefined ? code : relinked(path, link),
         );
     files.set(pageOf(path), content);
-    // VitePress renames the pictures that a page shows. A link to one needs it at its own path.
+    // VitePress renames embedded images, so a link to an image needs a copy at the original path.
     if (PICTURE.test(path)) files.set(join('public', path), content);
   }
   return files;
 }
 
-/** The first heading, without its marks. */
+/** Returns the first heading, without backticks and backslashes. */
 export const titleOf = (markdown: string): string | undefined =>
   /^# (.+)/m.exec(markdown)?.[1]?.replaceAll(/[`\\]/g, '');
 
@@ -57,7 +60,7 @@ function pageOf(path: string): string {
   if (isFolder(path)) return join(path, 'index.md');
   if (basename(path) === 'README.md') return join(dirname(path), 'index.md');
   if (path.endsWith('.md') || PICTURE.test(path)) return path;
-  // VitePress leaves out what begins with a dot, and takes `a.json` for a download.
+  // VitePress skips names that begin with a dot, and treats a link to `a.json` as a download.
   return `${path.replaceAll('.', '-')}.md`;
 }
 
@@ -70,7 +73,10 @@ function markdownOf(path: string): string {
   return `---\nsearch: false\naside: false\n---\n# ${path}\n\n${fence}${LANGUAGES.has(ending) ? ending : ''}\n${text}\n${fence}\n`;
 }
 
-/** Its files but for tests. Folders in it are left out, or one link would bring a whole workspace. */
+/**
+ * Lists a folder's files, except tests. Subfolders are omitted, because one link would otherwise pull in a whole
+ * workspace.
+ */
 function listing(folder: string): readonly string[] {
   return readdirSync(ROOT + folder, { withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.startsWith('.') && !PICTURE.test(entry.name))

@@ -1,4 +1,4 @@
-/** The navigation, from the pages that are there: a new page or folder of `docs/` needs no entry here. */
+/** Builds the sidebar from the existing pages, so a new page or folder in `docs/` needs no entry here. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DefaultTheme } from 'vitepress';

@@ -12,16 +12,16 @@ const pages = new Map(
 );
 const chromium = chromiumPath();
 
-test('TypeDoc has no warning, so every export has a doc comment', () => {
+test('the site builds without warnings, so every export has a doc comment', () => {
   assert.deepEqual(problems, []);
 });
 
-test('the API reference shows examples, and the comments of options', () => {
+test('the API reference includes examples and the doc comments of options', () => {
   const [, page = ''] = [...pages].find(([path]) => /receive\/pubsub(?:\/index)?\.html/.test(path)) ?? [];
   for (const text of ['orders-sub', 'How many handlers run at once']) assert.ok(page.includes(text), text);
 });
 
-test('every link leads to a file of the site, and its anchor to an element', (t) => {
+test('every internal link points to an existing file and anchor', (t) => {
   const broken = new Set<string>();
   let checked = 0;
   for (const [from, html] of pages) {
@@ -40,7 +40,9 @@ test('every link leads to a file of the site, and its anchor to an element', (t)
   assert.deepEqual([...broken], []);
 });
 
-test('in Chromium at 360 px', { skip: chromium === undefined && 'Chromium is not installed' }, async (t) => {
+test('the site works in Chromium at a width of 360 px', {
+  skip: chromium === undefined && 'Chromium is not installed',
+}, async (t) => {
   const server = await serveSite();
   t.after(() => server.close());
   const browser = await openChromium(chromium!);
@@ -58,38 +60,44 @@ test('in Chromium at 360 px', { skip: chromium === undefined && 'Chromium is not
     await page.waitForFunction(() => '__vue_app__' in document.querySelector('#app')!);
   };
 
-  await t.test('a page in a new folder is in the navigation, with its text as it was written', async () => {
-    await open('/docs/added/page.html');
-    assert.equal(await page.locator('.vp-doc p').textContent(), ORDINARY);
-    assert.equal(await page.locator('.VPSidebar a', { hasText: 'An added page' }).count(), 1);
-  });
+  await t.test(
+    'a page in a new folder appears in the sidebar, and its text is rendered unchanged',
+    async () => {
+      await open('/docs/added/page.html');
+      assert.equal(await page.locator('.vp-doc p').textContent(), ORDINARY);
+      assert.equal(await page.locator('.VPSidebar a', { hasText: 'An added page' }).count(), 1);
+    },
+  );
 
-  await t.test('the search finds a function', async () => {
+  await t.test('the site search finds a function in the API reference', async () => {
     await page.getByRole('button', { name: 'Search' }).click();
     await page.locator('#localsearch-input').fill('firestoreClaims');
     await page.locator('a.result[href^="/api/"][href$="#firestoreclaims"]').waitFor();
   });
 
-  await t.test('the page follows a dark colour scheme', async () => {
+  await t.test('the page switches to dark mode if the browser prefers a dark color scheme', async () => {
     assert.equal(await page.locator('html.dark').count(), 0);
     await page.emulateMedia({ colorScheme: 'dark' });
     await page.locator('html.dark').waitFor();
   });
 
-  await t.test('pages fit the width, draw their diagrams, log no error and need no network', async () => {
-    // The guides, each page with a diagram, and one of each other kind.
-    const chosen =
-      /^\/(?:index|docs\/(?:recipes\/)?[^/]+|docs\/decisions\/ordering|api\/.*\/dedup\/index|examples\/src\/once-ts)\.html$/;
-    for (const [path, html] of pages) {
-      if (!chosen.test(path) && !html.includes('class="diagram"')) continue;
-      const before = errors.length;
-      await open(path);
-      while (errors.length === before && (await page.locator('.diagram:empty').count()) > 0) {
-        await page.evaluate(() => new Promise(requestAnimationFrame));
+  await t.test(
+    'pages render with their diagrams, without horizontal overflow, errors or external requests',
+    async () => {
+      // Checks the guides, every page with a diagram, and one page of each other kind.
+      const chosen =
+        /^\/(?:index|docs\/(?:recipes\/)?[^/]+|docs\/decisions\/ordering|api\/.*\/dedup\/index|examples\/src\/once-ts)\.html$/;
+      for (const [path, html] of pages) {
+        if (!chosen.test(path) && !html.includes('class="diagram"')) continue;
+        const before = errors.length;
+        await open(path);
+        while (errors.length === before && (await page.locator('.diagram:empty').count()) > 0) {
+          await page.evaluate(() => new Promise(requestAnimationFrame));
+        }
+        const width = await page.evaluate(() => document.documentElement.scrollWidth);
+        if (width > 360) note(`is ${width} px wide`);
       }
-      const width = await page.evaluate(() => document.documentElement.scrollWidth);
-      if (width > 360) note(`is ${width} px wide`);
-    }
-    assert.deepEqual(errors, []);
-  });
+      assert.deepEqual(errors, []);
+    },
+  );
 });

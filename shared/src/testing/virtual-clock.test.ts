@@ -3,7 +3,7 @@ import test from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { virtualClock } from './virtual-clock.ts';
 
-test('does not advance until it is moved', async () => {
+test('the virtual clock moves and fires timers only when advance() is called', async () => {
   const clock = virtualClock(1_000);
   let fired = false;
   clock.after(10, () => {
@@ -15,7 +15,7 @@ test('does not advance until it is moved', async () => {
   assert.deepEqual([clock.now(), fired, clock.pending()], [1_010, true, 0]);
 });
 
-test('fires in order of time, then of making, and reads the time of each', async () => {
+test("timers fire in order of due time, then of creation, and now() returns each timer's due time", async () => {
   const clock = virtualClock(0);
   const fired: string[] = [];
   const set = (name: string, at: number): unknown =>
@@ -29,7 +29,7 @@ test('fires in order of time, then of making, and reads the time of each', async
   assert.equal(clock.now(), 100);
 });
 
-test('never calls back inside after(), not even for zero', async () => {
+test('after() never calls its callback synchronously, even with a delay of zero', async () => {
   const clock = virtualClock();
   let fired = false;
   clock.after(0, () => {
@@ -40,7 +40,7 @@ test('never calls back inside after(), not even for zero', async () => {
   assert.equal(fired, true);
 });
 
-test('finishes what follows from a timer before the next one fires', async () => {
+test('promise callbacks from one timer finish before the next timer fires', async () => {
   const clock = virtualClock(0);
   const steps: string[] = [];
   const chain = async (): Promise<void> => {
@@ -64,20 +64,20 @@ test('a cancelled timer does not fire, and cancelling twice is harmless', async 
   assert.equal(fired, 0);
 });
 
-test('until() moves as far as the promise needs, and passes a rejection on', async () => {
+test('until() advances the clock until the promise settles, and passes on a rejection', async () => {
   const clock = virtualClock(0);
   assert.equal(await clock.until(sleep(clock, 500).then(() => 'done')), 'done');
   assert.equal(clock.monotonic(), 500);
   await assert.rejects(clock.until(sleep(clock, 5).then(() => Promise.reject(new Error('no')))), /no/);
 });
 
-test('until() fails rather than hanging when no timer can help', async () => {
+test('until() rejects instead of hanging if no timer within its limit can settle the promise', async () => {
   const clock = virtualClock(0);
   await assert.rejects(clock.until(new Promise(() => {})), /has no timer that could settle it/);
   await assert.rejects(clock.until(sleep(clock, 7_200_000), 1_000), /has no timer that could settle it/);
 });
 
-test('runToIdle() runs repeating work up to its limit', async () => {
+test('runToIdle() stops a repeating timer at its time limit', async () => {
   const clock = virtualClock(0);
   let ticks = 0;
   const tick = (): void => {

@@ -1,4 +1,4 @@
-/** The default theme, and diagrams that mermaid draws in the reader's colour scheme. */
+/** Extends the default theme with Mermaid diagrams that follow the reader's color scheme. */
 import { type Theme, useData, withBase } from 'vitepress';
 import DefaultTheme from 'vitepress/theme';
 import { defineComponent, h, onMounted, ref, watch } from 'vue';

@@ -1,4 +1,4 @@
-/** Runs `npm run accept` against the stand-in, which also has the unrelated project `demo-project`. */
+/** Runs `npm run accept` against the fake Google APIs, which also contain the unrelated project `demo-project`. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ const ACCOUNT = '012345-6789AB-CDEF01';
 type Setup = Readonly<{
   args?: readonly string[];
   answer?: string;
-  /** A script in place of Terraform. */
+  /** A script that replaces Terraform. */
   terraform?: string;
   variables?: NodeJS.ProcessEnv;
   /** A module that Node loads before the command. */
@@ -30,9 +30,9 @@ type Setup = Readonly<{
 type Ended = Readonly<{
   code: number | null;
   output: string;
-  /** Empty if none was written. */
+  /** Empty if no report was written. */
   report: string;
-  /** The IDs of the projects that the run asked to create and to delete. */
+  /** The IDs of the projects that the run tried to create. `deleted` has those that it tried to delete. */
   created: readonly unknown[];
   deleted: readonly string[];
 }>;
@@ -42,7 +42,7 @@ export type Acceptance = Readonly<{
   folder: string;
   /** Signals the process group, as a terminal does. */
   signal(name: NodeJS.Signals): void;
-  /** Rejects if a request went to another host or named the other project. */
+  /** Rejects if a request went to another host or referred to the unrelated project. */
   ended: Promise<Ended>;
 }>;
 
@@ -53,7 +53,7 @@ export async function startAcceptance(t: TestContext, setup: Setup = {}): Promis
     setup.options,
   );
   const folder = await mkdtemp(join(tmpdir(), 'accept '));
-  // The modules wait for grants with `sleep`.
+  // Stubs `sleep`, which the Terraform modules use to wait for IAM grants.
   await writeFile(join(folder, 'sleep'), '#!/bin/sh\n', { mode: 0o755 });
   if (terraform !== undefined) await writeFile(join(folder, 'terraform'), terraform, { mode: 0o755 });
   const node = ['--conditions=source', ...(preload === undefined ? [] : ['--import', preload])];
@@ -97,7 +97,10 @@ export async function startAcceptance(t: TestContext, setup: Setup = {}): Promis
 
 export const isCreation = ({ method, path }: Call): boolean => method === 'POST' && path === 'projects';
 
-/** The stand-in stores settings and runs nothing. This adds the replies of a project in which things have happened. */
+/**
+ * The fake APIs only store settings. This adds the responses of a running project, such as open alerts and finished
+ * scheduler jobs.
+ */
 function imitateRunningProject({ api, method, path }: Call, resources: Resources): Reply | undefined {
   if (method !== 'GET') return undefined;
   if (path === `billingAccounts/${ACCOUNT}`) return [200, { name: path, open: true }];

@@ -1,4 +1,7 @@
-/** Complete runs of `npm run accept`: the real provider deploys to the stand-in, and the local stack handles messages. */
+/**
+ * Tests complete runs of `npm run accept`. The real provider deploys to the fake Google APIs, and the local stack
+ * handles messages.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { until } from 'pubsub-guarantees-emulator';
@@ -19,7 +22,7 @@ ASSUMPTIONS.unshift({
 });`;
 
 describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, concurrency: true }, () => {
-  test('passes, and its report does not claim Google Cloud', async (t) => {
+  test('passes against the fake APIs, and its report states that it did not run on Google Cloud', async (t) => {
     const options = { enableDelayMs: 1_000, operationMs: 200 };
     const { code, output, report, created, deleted } = await (await startAcceptance(t, { options })).ended;
     assert.equal(code, 0, `${report}\n${output.slice(-3_000)}`);
@@ -34,7 +37,7 @@ describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, conc
     assert.deepEqual(deleted, created);
   });
 
-  test('fails if an assumption is wrong, and still deletes its project', async (t) => {
+  test('fails if an assumption about Google Cloud is wrong, and still deletes its project', async (t) => {
     const preload = `data:text/javascript,${encodeURIComponent(PLANTED)}`;
     const { code, report, created, deleted } = await (await startAcceptance(t, { preload })).ended;
     assert.equal(code, 1);

@@ -1,4 +1,7 @@
-/** How `npm run accept` creates and deletes its project. Terraform is a script here; accept.check.ts runs the real one. */
+/**
+ * Tests how `npm run accept` creates and deletes its project. A script replaces Terraform here, and accept.check.ts
+ * uses the real program.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -56,7 +59,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     assert.throws(() => process.kill(Number(readFileSync(pidFile, 'utf8')), 0), { code: 'ESRCH' });
   });
 
-  test('deletes a project that is still being created when it is stopped', async (t) => {
+  test('deletes its project if it is stopped while the project is still being created', async (t) => {
     let now = 0;
     const { apis, signal, ended } = await startAcceptance(t, {
       terraform,
@@ -80,7 +83,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     operation: [200, { name: 'operations/cp.1', done: true, error: { code: 6, message: 'Already exists.' } }],
   };
   for (const [source, reply] of Object.entries(CONFLICTS)) {
-    test(`sends no further request if the ${source} reports that the ID exists`, async (t) => {
+    test(`sends no further request if the ${source} reports that the project ID already exists`, async (t) => {
       const intercept = (call: Call): Reply | undefined => {
         if (!isCreation(call)) return undefined;
         apis.resources.set(`cloudresourcemanager/projects/${stringOf(call.body['projectId'])}`, {});
@@ -111,7 +114,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     });
   }
 
-  test('prints the command that deletes its project if it cannot', async (t) => {
+  test('prints the gcloud command that deletes its project if the deletion fails', async (t) => {
     const intercept = (call: Call): Reply | undefined =>
       call.method === 'DELETE' ? failure(401, 'UNAUTHENTICATED', 'Expired.') : rejectBilling(call);
     const { output, created } = await (await startAcceptance(t, { terraform, intercept })).ended;

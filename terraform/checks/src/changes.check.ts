@@ -1,6 +1,6 @@
 /**
- * Changes of what is deployed, against the state that an apply left: the same plan again changes nothing, and what would
- * lose messages is refused by Terraform and named by the check.
+ * Plans changes against the state of an applied deployment. Repeating the plan must change nothing. Terraform must
+ * reject a change that would lose messages, and the `lost` check must report it.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -14,26 +14,26 @@ import { terraform } from './terraform.ts';
 const there = await terraform({ newProject: true });
 const EXAMPLE = 'examples/complete';
 
-// A suite that is skipped is not counted; a test is.
-test('Terraform is there', needsProvider, () => {});
+// The runner does not count a skipped suite, so this test makes the skip visible.
+test('Terraform and the Google provider are installed', needsProvider, () => {});
 
 type Variables = Readonly<Record<string, string>>;
 const APPLIED = { app_engine_location: 'europe-west', app_engine_service: 'default' };
-/** Saves time. Only one test depends on what the APIs return. */
+/** Skips the refresh to save time. Only one test depends on what the APIs return. */
 const AS_STORED = '-refresh=false';
 const QUEUES = '-target=module.queues';
 
 const planned = async (more: Variables, ...flags: string[]): Promise<ShownPlan> =>
   JSON.parse(await showPlan(there!, 'complete', more, AS_STORED, ...flags)) as ShownPlan;
 
-/** Terraform's own words for a plan that is refused, on one line. */
+/** Runs a plan that must fail, and returns Terraform's output as one line. */
 const refused = async (more: Variables, ...flags: string[]): Promise<string> => {
   const { code, output } = await runPlan(there!, 'complete', { ...APPLIED, ...more }, AS_STORED, ...flags);
   assert.equal(code, 1, output);
   return output.replaceAll(/\s*\n[│|]?\s*/g, ' ');
 };
 
-/** With texts of a file replaced for a while. */
+/** Applies text replacements to a file while `work` runs. */
 async function changed<Result>(file: string, edits: Variables, work: () => Promise<Result>): Promise<Result> {
   const path = join(there!.folder, file);
   const original = await readFile(path, 'utf8');
@@ -50,14 +50,14 @@ async function changed<Result>(file: string, edits: Variables, work: () => Promi
   }
 }
 
-describe('with Terraform:', { skip: there === undefined }, () => {
+describe('Terraform changes to an applied deployment:', { skip: there === undefined }, () => {
   let applyOutput: string;
   before(async () => {
     applyOutput = await apply(there!, 'complete', APPLIED);
   });
   after(async () => there?.close());
 
-  test('no build starts before its grants have had two minutes to take effect', () => {
+  test('a build starts only after a two-minute wait for its IAM grants', () => {
     const lines = applyOutput.split('\n');
     const lineOf = (pattern: RegExp): number => lines.findIndex((line) => pattern.test(line));
     for (const [module, grant, build] of [
@@ -78,39 +78,39 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     }
   });
 
-  test('what was applied is planned again without a change', async () => {
+  test('planning the applied configuration again shows no changes', async () => {
     assert.match(outputOf(await runPlan(there!, 'complete', APPLIED)), /^No changes\./m);
   });
 
   const MAIN = `${EXAMPLE}/main.tf`;
   const QUEUE = /google_cloud_tasks_queue\.queues\["delay-b"\] has lifecycle\.prevent_destroy/;
 
-  test('a queue that is left out is not deleted with what waits in it', async () => {
+  test('removing a queue is rejected by prevent_destroy', async () => {
     assert.match(await refused({ queues: '["delay-a"]' }, QUEUES), QUEUE);
   });
 
-  test('a queue that drains stays, is sent nothing new, and is served', async () => {
+  test('a queue that moves to draining_queues is kept and passed as DRAINING_QUEUES', async () => {
     const plan = await planned({ ...APPLIED, queues: '["delay-a"]', draining_queues: '["delay-b"]' });
     assert.doesNotMatch(actionsOf(plan).join('\n'), /google_cloud_tasks_queue\./);
     assert.match(JSON.stringify(plan), /"DELAY_QUEUES":"[^",]*delay-a","DRAINING_QUEUES":"[^",]*delay-b"/);
     assert.deepEqual(lost(plan), []);
   });
 
-  test('a queue that drains and is sent messages is refused', async () => {
+  test('a queue that is in both queues and draining_queues is rejected', async () => {
     assert.match(
       await refused({ draining_queues: '["delay-a"]' }, QUEUES),
       /same key is in both queues and draining_queues/,
     );
   });
 
-  test('another suffix or region of the queues does not replace them', async () => {
+  test('changing the suffix or region of the queues is rejected by prevent_destroy', async () => {
     const location = '  location        = var.region\n';
     for (const to of [`${location}  name_suffix = "-2"\n`, '  location = "us-east1"\n'])
       assert.match(await changed(MAIN, { [location]: to }, async () => refused({}, QUEUES)), QUEUE);
   });
 
-  test('another filter, source or name of a function does not replace its subscription', async () => {
-    // One change for each of three functions; the fourth has none.
+  test("changing a function's filter, source or name is rejected because it replaces the subscription", async () => {
+    // Three of the four functions get one change each.
     const edits = {
       '= each.value.function\n': '= each.value.function\n  filter = each.key == "ledger-fifo" ? "x" : null\n',
       'source = "orders", target': 'source = "ledger", target',
@@ -123,7 +123,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     assert.deepEqual(kept?.toSorted(), ['ledger-fifo', 'orders-once', 'reminders']);
   });
 
-  test('functions move to another region with their subscriptions, queues and records', async () => {
+  test('moving functions to another region keeps their subscriptions, queues and records', async () => {
     const edits = {
       'region                = var.region': 'region = "europe-west4"',
       'region     = var.region\n  function': 'region = "europe-west4"\n  function',
@@ -135,7 +135,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     assert.deepEqual(lost(plan), []);
   });
 
-  test('without the protection, the check names what would be lost', async () => {
+  test('without prevent_destroy, the `lost` check reports the queue that would be destroyed', async () => {
     const plan = await changed(
       'modules/delay-queues/main.tf',
       { 'prevent_destroy = true': 'prevent_destroy = false' },
@@ -147,13 +147,13 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     );
   });
 
-  test('the service of App Engine stays where it is when the region of the app is left out', async () => {
+  test('omitting app_engine_location removes only the app resource and keeps the App Engine service', async () => {
     const said = outputOf(await runPlan(there!, 'complete', { app_engine_service: 'default' }, AS_STORED));
     assert.match(said, /google_app_engine_application\.app\[0\] will be destroyed/);
     assert.match(said, /0 to add, 0 to change, 1 to destroy/);
   });
 
-  test('a new app in another region than the queues is rejected', async () => {
+  test('a new App Engine app must be in the same region as the queues', async () => {
     assert.match(
       await refused({ app_engine_location: 'us-central' }, '-state=empty.tfstate'),
       /app_engine\.location must be the region of the queues/,

@@ -1,9 +1,10 @@
 /**
- * `generate` writes the files that follow from the config model, and then the tables.
- * `tables` writes the tables in the modules' READMEs.
- * `plans [CASE…]` records the plans in `plans/`.
- * `upgrade COMMIT [CASE]` applies an example of that commit, and then today's modules.
- * `lost` reads a plan of yours from its standard input, and exits with 1 if something would be lost.
+ * Maintenance commands for the Terraform modules.
+ * - `generate` writes the files that are derived from the config model, and then the tables.
+ * - `tables` writes the tables in the modules' READMEs.
+ * - `plans [CASE…]` records the plans in `plans/`.
+ * - `upgrade COMMIT [CASE]` applies an example from that commit, and then the current modules.
+ * - `lost` reads a plan from standard input, and exits with 1 if the plan would lose messages.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -40,7 +41,8 @@ async function tables(): Promise<void> {
 async function plans(): Promise<void> {
   const sources = await digestOfSources();
   const names = process.argv.length > 3 ? process.argv.slice(3) : KEPT;
-  // An apply mostly waits, so they run together. A failure must not end the process while the others still run.
+  // The cases run concurrently, because an apply mostly waits. One failure must not end the process while other cases
+  // are running.
   const results = await Promise.allSettled(
     names.map(async (name) => {
       const { description, resources } = await record(name);

@@ -1,6 +1,6 @@
 /**
- * `pubsub-guarantees deploy --with gcloud` with the real gcloud against the stand-in, from deployment to removal. A
- * deployment makes over 100 gcloud calls, so the steps after the first run side by side, on copies of the project.
+ * Tests `pubsub-guarantees deploy --with gcloud` from deployment to removal, with the real gcloud and fake Google APIs.
+ * A deployment makes over 100 gcloud calls, so the later steps run concurrently on copies of the project.
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
@@ -80,7 +80,7 @@ async function destroyAndDeploy(
   empty: readonly string[],
 ): Promise<void> {
   const { resources, calls, deploy } = await open(t, deployed);
-  // A grant that the file does not need, such as one of an earlier kind.
+  // Adds a grant that the config file does not need, such as a leftover from the function's previous kind.
   const policy = resources.get(PROJECT_POLICY);
   const extra = {
     role: 'roles/viewer',
@@ -108,11 +108,11 @@ async function destroyAndDeploy(
   assert.equal(resources.get(QUEUE)?.['state'], 'RUNNING');
 }
 
-test('the life cycle of a config file', {
+test('deploy --with gcloud creates, updates and destroys a deployment', {
   skip: fullOnly.skip || needsGcloud.skip,
   concurrency: 3,
 }, async (t) => {
-  // One account in 15 seconds, so that even the slow gcloud exceeds the quota.
+  // The quota allows one new account every 15 seconds, so that even the slow gcloud exceeds it.
   const { resources, calls, deploy } = await open(t, new Map(), {
     accountsPerMinute: 1,
     now: () => Date.now() * 4,
@@ -125,12 +125,13 @@ test('the life cycle of a config file', {
     serviceConfig: { maxInstanceCount: 3 },
   });
   await Promise.all([
-    t.test('a second deployment only takes back the traffic', async (step) =>
+    t.test('redeploying after a rollback only moves the traffic back to the current versions', async (step) =>
       deployAfterRollback(step, resources),
     ),
-    t.test('a function is retired and added again', async (step) => retireAndAdd(step, resources)),
-    t.test('--destroy leaves only what it lists, and a deployment follows', async (step) =>
-      destroyAndDeploy(step, resources, empty),
+    t.test('a function can be retired and added again', async (step) => retireAndAdd(step, resources)),
+    t.test(
+      '--destroy leaves only the resources that it lists as kept, and a new deployment succeeds',
+      async (step) => destroyAndDeploy(step, resources, empty),
     ),
   ]);
 });

@@ -61,7 +61,7 @@ test('a deployment stops at unsafe changes until they are retired', async (t) =>
   assert.match(list(), /subscriptions.ledger-dead-letters$/m);
 });
 
-test('a function gains a policy, and loses its return topic only with --retire', fullOnly, async (t) => {
+test("removing a function's last policy requires --retire", fullOnly, async (t) => {
   const [project, list] = await withFakeGcloud(t);
   const config = (policy: string) =>
     `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due${policy} }\n`;
@@ -76,40 +76,44 @@ test('a function gains a policy, and loses its return topic only with --retire',
   assert.equal((await project.deploy(config(''), { ...YES, retire: ['later'] })).code, 0);
 });
 
-test('kind, target, republisher, region, database and prefix are compared too', fullOnly, async (t) => {
-  const [project, list] = await withFakeGcloud(t);
-  const config = `${PLACE.replace('alerts: false\n', '')}functions:\n  later: { kind: delay, from: orders, to: due }\n`;
-  const empty = list();
-  const offline = await project.deploy(
-    config,
-    { with: 'gcloud', dryRun: true },
-    { CLOUDSDK_AUTH_ACCESS_TOKEN: '' },
-  );
-  assert.match(offline.output, /Plan for an EMPTY project/);
-  assert.equal((await project.deploy(config, { with: 'gcloud', dryRun: true })).code, 0);
-  assert.equal(list(), empty);
-  const first = await project.deploy(config, YES);
-  assert.equal(first.code, 0, first.output);
-  assert.match(
-    (await project.deploy(config, { with: 'gcloud', dryRun: true })).output,
-    /update {2}function later/,
-  );
-  for (const [changed, explanation] of [
-    [config.replace('delay', 'dedup'), /republisher .* is removed.*changes its kind from delay to dedup/s],
-    [config.replace('due', 'other'), /changes its target from "due" to "other"/],
-    [config.replace('later', 'sooner'), /"later" is removed or renamed/],
-    [config.replace('europe-west1', 'us-east1'), /The region changes/],
-    [`${config}republisher: { service: other }`, /moves to App Engine service other/],
-    [`${config}database: { name: other, prefix: other }`, /The database changes.*The prefix changes/s],
-    [`${config}topics: { sales: { existing: true } }`, /:5: the topic "sales" does not exist/],
-  ] as const) {
-    const { code, output } = await project.deploy(changed, YES);
-    assert.equal(code, 1, output);
-    assert.match(output, explanation);
-  }
-});
+test(
+  "deploy stops if a function's kind or target, the republisher, the region or the database changes",
+  fullOnly,
+  async (t) => {
+    const [project, list] = await withFakeGcloud(t);
+    const config = `${PLACE.replace('alerts: false\n', '')}functions:\n  later: { kind: delay, from: orders, to: due }\n`;
+    const empty = list();
+    const offline = await project.deploy(
+      config,
+      { with: 'gcloud', dryRun: true },
+      { CLOUDSDK_AUTH_ACCESS_TOKEN: '' },
+    );
+    assert.match(offline.output, /Plan for an EMPTY project/);
+    assert.equal((await project.deploy(config, { with: 'gcloud', dryRun: true })).code, 0);
+    assert.equal(list(), empty);
+    const first = await project.deploy(config, YES);
+    assert.equal(first.code, 0, first.output);
+    assert.match(
+      (await project.deploy(config, { with: 'gcloud', dryRun: true })).output,
+      /update {2}function later/,
+    );
+    for (const [changed, explanation] of [
+      [config.replace('delay', 'dedup'), /republisher .* is removed.*changes its kind from delay to dedup/s],
+      [config.replace('due', 'other'), /changes its target from "due" to "other"/],
+      [config.replace('later', 'sooner'), /"later" is removed or renamed/],
+      [config.replace('europe-west1', 'us-east1'), /The region changes/],
+      [`${config}republisher: { service: other }`, /moves to App Engine service other/],
+      [`${config}database: { name: other, prefix: other }`, /The database changes.*The prefix changes/s],
+      [`${config}topics: { sales: { existing: true } }`, /:5: the topic "sales" does not exist/],
+    ] as const) {
+      const { code, output } = await project.deploy(changed, YES);
+      assert.equal(code, 1, output);
+      assert.match(output, explanation);
+    }
+  },
+);
 
-test('a dry run prints the warnings of a file', async (t) => {
+test("a dry run prints the config file's warnings", async (t) => {
   const [project] = await withFakeGcloud(t);
   const config = `${PLACE}functions:
   settle: { kind: delay, from: edits, to: settled, debounce: { key: body:/id, wait: 1s, maxWait: 5s } }
@@ -119,7 +123,7 @@ test('a dry run prints the warnings of a file', async (t) => {
   assert.match(output, /warning: Behind settle, latest of newest .*Dry run/s);
 });
 
-test('only subscriptions tie a file to its project and region', async (t) => {
+test('a deployment can change its region until it has subscriptions, and then cannot change its project', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const config = `${PLACE}functions:\n  ledger: { kind: fifo, from: orders, to: ordered, maxInstances: 3 }\n`;
   const unavailable = await project.deploy(config.replace('europe-west1', 'europe-west4'), YES);
@@ -146,7 +150,7 @@ test('only subscriptions tie a file to its project and region', async (t) => {
   );
 });
 
-test("the plan rejects a user's App Engine service, and warns before the quota of accounts", async (t) => {
+test("the plan rejects a user's App Engine service, and warns about exceeding the service account quota", async (t) => {
   const [project, , state] = await withFakeGcloud(t);
   const config = `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due }\n`;
   await addVersion(state, { service: 'default', id: 'site', variables: [], serves: true });
@@ -165,7 +169,7 @@ test("the plan rejects a user's App Engine service, and warns before the quota o
 const resourcesIn = (list: string): readonly string[] =>
   list.split('\n').filter((name) => !/^(api|indexes|fields|state of) /.test(name));
 
-test('--destroy deletes what it lists, including retired parts, and continues after a failure', async (t) => {
+test('--destroy deletes everything that it lists, including retired parts, and can resume after a failure', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const config = `project: demo-project
 region: europe-west1
@@ -224,7 +228,7 @@ functions:
   assert.match((await project.deploy(config, DESTROY)).output, /Nothing was found to remove/);
 });
 
-test('--destroy keeps a database with another name and a shared service, and rejects Terraform', async (t) => {
+test('--destroy keeps a custom database and a shared service, and rejects Terraform-managed resources', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const config = `${PLACE}database: { name: shop }\nfunctions:\n  later: { kind: delay, from: orders, to: due }\n`;
   assert.equal((await project.deploy(config, YES)).code, 0);

@@ -1,4 +1,6 @@
-/** A deployment from an empty project to `--destroy` and back, with Google's provider against the stand-in APIs. */
+/**
+ * Deploys to an empty project, destroys the deployment and deploys again, with Google's provider and fake Google APIs.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -8,12 +10,15 @@ import { fullOnly, userProject } from './deploy-command/user-project.ts';
 import type { Options } from './google/cloud.ts';
 import { googleApis, type GoogleApis, needsProvider } from './google/server.ts';
 
-/** The provider waits about 90 seconds in each apply that creates accounts, so CI runs only one of them. */
+/** The provider waits about 90 seconds in each apply that creates accounts, so CI runs only one such apply. */
 const IS_FULL = fullOnly.skip === false;
 
 type Files = Readonly<{ whole: string; reduced: string; retire: readonly string[] }>;
 
-/** The file of `init` with its comments switched on. Its only subscriber is the one to retire. */
+/**
+ * Uses the config file that `init` writes, with its commented settings enabled. The reduced file retires its only
+ * subscriber.
+ */
 function initFiles(folder: string): Files {
   const command = join(import.meta.dirname, '../../../shared/bin/pubsub-guarantees.js');
   execFileSync(process.execPath, ['--conditions=source', command, 'init'], { cwd: folder });
@@ -38,14 +43,14 @@ functions:
   reminders: { kind: delay, from: reminders, to: due }
   order-sagas: { kind: saga, from: saga, steps: [orders], module: ${sagas} }
 `;
-  // These two are the only users of the queue "wake".
+  // These two functions are the only users of the queue "wake".
   const whole = `${reduced}  ledger: { kind: fifo, from: entries, to: ordered }
   pay: { kind: pipeline, from: payments, to: ready }
 `;
   return { whole, reduced, retire: ['ledger', 'pay'] };
 }
 
-/** For each kind of resource that `--destroy` may leave: the words that must announce it. */
+/** Each kind of resource that `--destroy` may keep, with the output line that must mention it. */
 const MAY_REMAIN: readonly (readonly [key: RegExp, line: RegExp])[] = [
   [/^serviceusage\//, /the enabled APIs/],
   [/^cloudtasks\/.*\/queues\/delay$/, /the emptied queue delay/],
@@ -133,7 +138,7 @@ async function runLifecycle(
   assert.ok(apis.resources.has(subscription));
 
   if (IS_FULL) {
-    // The app, the queues and the role are still there, and the unchanged file must cope with them.
+    // A new deployment of the same file must work although the app, the queues and the role still exist.
     await run(0, whole, { yes: true });
     assert.match(await run(0, whole, { dryRun: true }), /No changes\./);
   }
@@ -142,19 +147,21 @@ async function runLifecycle(
   t.diagnostic(`429 responses: ${limited}; repeated applies: ${first.split('Planning the rest').length - 1}`);
 }
 
-/** The modules' waits last two seconds instead of minutes, and an API works one second after it is enabled. */
+/**
+ * Shortens the modules' waits from minutes to two seconds. With `STRICT`, an API works one second after it is enabled.
+ */
 const SHORT_SLEEP = 'exec /bin/sleep 2';
 const STRICT: Options = { enableDelayMs: 1000, accountsPerMinute: 5, operationMs: 3000 };
 
-describe('a deployment goes from an empty project to --destroy', {
+describe('deploying to an empty project and running --destroy works', {
   ...needsProvider,
   concurrency: true,
 }, () => {
-  test('for the file of `init`', async (t) => runLifecycle(t, initFiles, {}, ''));
+  test('for the config file that `init` writes', async (t) => runLifecycle(t, initFiles, {}, ''));
 
   test('for every kind of function and Desk', fullOnly, async (t) => runLifecycle(t, completeFiles, {}, ''));
 
-  test('for the file of `init`, with slow APIs and quotas', fullOnly, async (t) =>
+  test('for the config file that `init` writes, with slow APIs and quotas', fullOnly, async (t) =>
     runLifecycle(t, initFiles, STRICT, SHORT_SLEEP),
   );
 

@@ -1,4 +1,4 @@
-/** `pubsub-guarantees deploy` with Terraform and Google's provider, against the stand-in APIs. */
+/** Tests `pubsub-guarantees deploy` with Terraform, Google's provider and fake Google APIs. */
 import assert from 'node:assert/strict';
 import { exec } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ subscribers:
 
 let intercept: ((call: Call) => Reply | undefined) | undefined;
 const apis = await googleApis((call) => intercept?.(call));
-// The modules wait for grants with `sleep`.
+// Stubs `sleep`, which the Terraform modules use to wait for IAM grants.
 const project = await userProject(apis.environment, { sleep: '#!/bin/sh\n' });
 after(async () => Promise.all([project.close(), apis.close()]));
 afterEach(() => (intercept = undefined));
@@ -58,7 +58,7 @@ const shell = async (command: string) =>
   });
 
 describe('before the first deployment', needsProvider, () => {
-  test('a missing project, login, terminal or tool is explained', fullOnly, async () => {
+  test('deploy explains a missing project, login, terminal or Terraform binary', fullOnly, async () => {
     const output = await stops('topics: { orders: {} }', { yes: true }, { GOOGLE_OAUTH_ACCESS_TOKEN: '' });
     assert.match(output, /does not set `project`.*\n.*does not set `region`.*\nNo Google credentials/);
     assert.match(await stops(DEPLOYED, {}), /no terminal.*--yes/);
@@ -68,7 +68,7 @@ describe('before the first deployment', needsProvider, () => {
     assert.match(await stops(DEPLOYED, { yes: true }), /Renew your credentials/);
   });
 
-  test('a missing or misplaced App Engine app is explained', fullOnly, async () => {
+  test('deploy explains an App Engine app that is missing or in another region', fullOnly, async () => {
     assert.match(
       await stops(DEPLOYED.replace('europe-west1', 'us-east1'), { yes: true }),
       /app is in europe-west1/,
@@ -86,7 +86,7 @@ describe('before the first deployment', needsProvider, () => {
     assert.equal(existsSync(STATE), false);
   });
 
-  test("a user's App Engine site is not taken over", async (t) => {
+  test("deploy stops if the App Engine service already serves the user's own site", async (t) => {
     const service = apis.resources.get(`${SERVICES}/default`);
     t.after(() =>
       apis.resources.set(`${SERVICES}/default`, service!).delete(`${SERVICES}/default/versions/site`),
@@ -97,7 +97,7 @@ describe('before the first deployment', needsProvider, () => {
     assert.match(output, /service "default" serves the version "site", which is not a republisher/);
   });
 
-  test("a user's queue with one of our names is not taken over", fullOnly, async (t) => {
+  test('deploy stops if the user has a queue with a name that the deployment needs', fullOnly, async (t) => {
     t.after(() => apis.resources.delete(`${QUEUES}/wake`));
     apis.resources.set(`${QUEUES}/wake`, { retryConfig: { maxAttempts: 100 } });
     assert.match(await stops(DEPLOYED, { yes: true }), /not in the Terraform state.*queues\/wake/s);
@@ -143,7 +143,7 @@ describe('a deployment', needsProvider, () => {
     first = await deploys(DEPLOYED, { yes: true }, WITH_DOCTOR);
   });
 
-  test('is applied and checked, and its state is beside the config file', () => {
+  test('is applied, checked by the doctor, and stores its state next to the config file', () => {
     assert.match(first, /Terraform state: pubsub-guarantees\.tfstate\n/);
     assert.match(
       first,
@@ -152,7 +152,7 @@ describe('a deployment', needsProvider, () => {
     assert.match(readState(), /"name": "billing-return"/);
   });
 
-  test('takes over the queue and the role that --destroy left', () => {
+  test('imports the queue and the role that an earlier --destroy kept', () => {
     assert.match(first, /update {2}queue delay/);
     assert.match(readState(), /"role_id": "republisher_tasks"/);
   });
@@ -162,7 +162,7 @@ describe('a deployment', needsProvider, () => {
     assert.deepEqual(days, ['1', '3', '4', '5', '6']);
   });
 
-  test('cannot be destroyed with the file of another project', async () => {
+  test('cannot be destroyed with a config file that names another project', async () => {
     const options = { destroy: true, input: 'unpaid\n' } as const;
     assert.match(
       await stops(DEPLOYED.replace('demo-project', 'unpaid'), options),
@@ -170,7 +170,7 @@ describe('a deployment', needsProvider, () => {
     );
   });
 
-  test('stops at every unsafe change, also after the working folder was deleted', async () => {
+  test('reports every unsafe change and applies nothing, even if the working folder was deleted', async () => {
     rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
     const state = readState();
     const output = await stops(UNSAFE, { yes: true, retire: ['renamed'] });
@@ -181,16 +181,20 @@ describe('a deployment', needsProvider, () => {
     assert.equal(readState(), state);
   });
 
-  test('is protected in your own pipeline by prevent_destroy and --check-plan', fullOnly, async () => {
-    // The previous test left a root module with the unsafe config.
-    const terraform = 'terraform -chdir=.pubsub-guarantees/deploy/pubsub-guarantees/terraform';
-    await assert.rejects(shell(`${terraform} plan -out=plan.out`), /prevent_destroy/);
-    await shell(`${terraform} show -json plan.out >plan.json`);
-    await assert.rejects(
-      shell(`"${process.execPath}" "${CLI}" deploy --check-plan plan.json`),
-      /"renamed" is removed or renamed.*"billing" loses `later`/s,
-    );
-  });
+  test(
+    'is protected by prevent_destroy and --check-plan if you run Terraform yourself',
+    fullOnly,
+    async () => {
+      // The previous test left a root module with the unsafe config.
+      const terraform = 'terraform -chdir=.pubsub-guarantees/deploy/pubsub-guarantees/terraform';
+      await assert.rejects(shell(`${terraform} plan -out=plan.out`), /prevent_destroy/);
+      await shell(`${terraform} show -json plan.out >plan.json`);
+      await assert.rejects(
+        shell(`"${process.execPath}" "${CLI}" deploy --check-plan plan.json`),
+        /"renamed" is removed or renamed.*"billing" loses `later`/s,
+      );
+    },
+  );
 
   test('is unchanged by a dry run, and by deploying the same file again', fullOnly, async () => {
     const state = readState();
@@ -211,7 +215,7 @@ describe('a deployment', needsProvider, () => {
     ['another database', `${DEPLOYED}database: { name: other }`, /The database changes/],
     ['a released database', `${DEPLOYED}database: { existing: true }`, /database.* is destroyed/],
   ] as const) {
-    test(`stops at ${change}`, fullOnly, async () => {
+    test(`stops and explains the unsafe change if the file has ${change}`, fullOnly, async () => {
       assert.match(await stops(config, { yes: true }), explanation);
     });
   }
@@ -225,7 +229,7 @@ describe('a deployment', needsProvider, () => {
     );
   });
 
-  test('moves to a backend only together with its state', fullOnly, async (t) => {
+  test('can switch to a Terraform backend only after its state is migrated', fullOnly, async (t) => {
     t.after(() => rmSync(BACKEND));
     for (const backend of ['', 'terraform {\n  backend "local" {}\n}\n']) {
       writeFileSync(BACKEND, backend);
@@ -238,7 +242,7 @@ describe('a deployment', needsProvider, () => {
     assert.match(await deploys(DEPLOYED, { dryRun: true }), /state: the backend in.*No changes\./s);
   });
 
-  test('applies the unsafe changes once each is retired', async () => {
+  test('applies unsafe changes if --retire names every affected consumer', async () => {
     const output = await deploys(UNSAFE, { yes: true, retire: ['renamed,ledger', 'billing', 'mover'] });
     assert.match(output, /The doctor was skipped/);
     assert.match(output, /Accepted with --retire:.*Function "renamed" is removed or renamed/s);
@@ -252,7 +256,7 @@ describe('a deployment', needsProvider, () => {
     assert.match(readState(), /"name": "wake"/);
   });
 
-  test('gains policies, and loses them only with --retire', fullOnly, async () => {
+  test('can add a policy freely, but removing a policy requires --retire', fullOnly, async () => {
     const config = (policy: string) =>
       `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders${policy} }\n`;
     const debounce = ', debounce: { key: body:/id, wait: 1s, maxWait: 1m }';

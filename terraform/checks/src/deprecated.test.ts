@@ -12,7 +12,7 @@ import { type Run, terraform, TERRAFORM_FOLDER } from './terraform.ts';
 const there = await terraform();
 after(async () => there?.close());
 
-/** No `project_number`. */
+/** The inputs of a fifo function module, deliberately without `project_number`. */
 const fifo = (order: object): object => ({
   source: '../modules/guarantee',
   project_id: 'demo-project',
@@ -53,19 +53,23 @@ test(
   },
 );
 
-test('invalid and conflicting deprecated attributes end the plan', needsProvider, async () => {
-  const { code, output } = await planOf('rejected', {
-    conflicting: fifo({ poison: 'skip', on_poison: 'block', gap: 'wait', on_gap: 'skip' }),
-    invalid: fifo({ poison: 'drop', gap: 'never' }),
-    early: fifo({ gap: 'skip', gap_timeout_seconds: 1 }),
-  });
-  assert.equal(code, 1);
-  assert.match(output, /order\.poison and order\.on_poison disagree/);
-  assert.match(output, /order\.gap and order\.on_gap disagree/);
-  assert.match(output, /order\.poison must be halt or skip/);
-  assert.match(output, /order\.gap must be wait or skip/);
-  assert.match(output, /must be at least limits\.handler_timeout_seconds/);
-});
+test(
+  'the plan fails if a deprecated attribute is invalid or conflicts with its replacement',
+  needsProvider,
+  async () => {
+    const { code, output } = await planOf('rejected', {
+      conflicting: fifo({ poison: 'skip', on_poison: 'block', gap: 'wait', on_gap: 'skip' }),
+      invalid: fifo({ poison: 'drop', gap: 'never' }),
+      early: fifo({ gap: 'skip', gap_timeout_seconds: 1 }),
+    });
+    assert.equal(code, 1);
+    assert.match(output, /order\.poison and order\.on_poison disagree/);
+    assert.match(output, /order\.gap and order\.on_gap disagree/);
+    assert.match(output, /order\.poison must be halt or skip/);
+    assert.match(output, /order\.gap must be wait or skip/);
+    assert.match(output, /must be at least limits\.handler_timeout_seconds/);
+  },
+);
 
 test('the READMEs omit the deprecated attributes', async () => {
   for (const module of ['guarantee', 'policy']) {
@@ -99,7 +103,7 @@ test('gcloud.sh rejects a deprecated variable that disagrees with its replacemen
   assert.match(stderr, /ORDER_GAP=skip and ORDER_ON_GAP=wait of ledger disagree/);
 });
 
-test('gcloud.sh only warns about values that a config file rejects but that a function starts with', () => {
+test('gcloud.sh only warns about values that the config loader rejects but a function accepts', () => {
   const { status, stderr } = dryRun('ORDER_MAX_ATTEMPTS=25', 'ORDER_GAP_TIMEOUT=090s', 'OUTBOX_RETENTION=9d');
   assert.equal(status, 0, stderr);
   assert.match(

@@ -1,4 +1,7 @@
-/** The planned desk: its processes work with the planned variables, every dead letter reaches it, and viewers cannot write. */
+/**
+ * Checks the Terraform plan for Desk: its processes start with the planned variables, every dead letter reaches it, and
+ * viewers cannot write.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
@@ -25,7 +28,7 @@ const grantsOf = (service: Planned): readonly JsonObject[] =>
     .map(({ values }) => values)
     .filter(({ member, role }) => role !== undefined && member === `serviceAccount:${accountOf(service)}`);
 
-test('the desk accepts the description of every example, which names its functions and subscribers', async () => {
+test("Desk parses each example's deployment description, which lists its functions and subscribers", async () => {
   for (const name of KEPT) {
     const plan = await readPlan(name);
     assert.deepEqual(
@@ -38,7 +41,7 @@ test('the desk accepts the description of every example, which names its functio
   }
 });
 
-test('each service of pages reads its variables, and takes assertions for itself alone', async () => {
+test('each Desk web service starts with its planned variables and uses its own IAP audience', async () => {
   const { readConfig } = (await import(new URL('desk/src/deployed/config.ts', ROOT).href)) as {
     readConfig: (environment: object) => Record<string, unknown>;
   };
@@ -52,7 +55,7 @@ test('each service of pages reads its variables, and takes assertions for itself
   }
 });
 
-test('the account of viewers can only read, and viewers are not let into the other service', () => {
+test('the desk-view account is read-only, and viewers have no access to desk-operate', () => {
   const view = named('cloud_run_v2_service', 'desk-view');
   const doctor = 'projects/demo-project/roles/desk_doctor';
   assert.deepEqual(
@@ -76,7 +79,7 @@ test('the account of viewers can only read, and viewers are not let into the oth
   );
 });
 
-test('a return topic leads to its function alone, as its source does, and the desk may publish to it', () => {
+test("a return topic has only its function's subscription, and Desk may publish to it", () => {
   for (const { source, returnTopic } of described.functions) {
     const own = ofType('pubsub_subscription').filter(({ values }) => values['topic'] === returnTopic);
     assert.deepEqual(
@@ -88,7 +91,7 @@ test('a return topic leads to its function alone, as its source does, and the de
   }
 });
 
-test('every dead-letter topic pushes to the worker for 31 days, and an alert opens where that fails', () => {
+test('every dead-letter topic pushes to the Desk worker, with 31 days of retention and a backlog alert', () => {
   const topics = resources.flatMap((one) => environmentOf(one)['DEAD_LETTER_TOPIC'] ?? []);
   assert.equal(topics.length, 6);
   for (const topic of topics) {
@@ -119,7 +122,7 @@ test('every dead-letter topic pushes to the worker for 31 days, and an alert ope
   }
 });
 
-test('the worker stores what is pushed to a planned address, which opens the alert, and answers its sweep', async (t) => {
+test('the Desk worker stores a pushed dead letter and logs a line that matches the planned alert', async (t) => {
   const firestore = await startFirestore({ clock: systemClock() });
   t.after(async () => firestore.close());
   const { serve } = (await import(new URL('functions/src/serve.ts', ROOT).href)) as {

@@ -1,6 +1,6 @@
 /**
- * What is deployed starts: the functions and the republisher read the variables that are planned for them, and find
- * nothing to say of the windows.
+ * Checks that the functions and the republisher start with the environment variables in the Terraform plans, and that
+ * their timeouts do not conflict.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ type Environment = Readonly<Record<string, string>>;
 type ReadConfig = (environment: Environment, target?: string) => Readonly<Record<string, unknown>>;
 type CheckTimeouts = (windows: object) => readonly Readonly<{ code: string }>[];
 
-/** By its place: the workspaces of what is deployed are no dependencies of the checks. */
+/** Imports by path, because the deployed workspaces are not dependencies of this one. */
 const imported = async (path: string): Promise<unknown> =>
   import(new URL(`../../../${path}`, import.meta.url).href);
 const { readConfig: readFunction } = (await imported('functions/src/config.ts')) as {
@@ -33,7 +33,7 @@ const ofType = (type: string): readonly Planned[] =>
   resources.filter((one) => one.type === type && !one.address.startsWith('module.desk'));
 const variables = (value: Json | undefined): Environment => value as Environment;
 
-/** Every name that was asked for. */
+/** The name of every environment variable that the code has read. */
 const asked = new Set<string>();
 const watched = (environment: Environment): Environment =>
   new Proxy(environment, {
@@ -43,7 +43,7 @@ const watched = (environment: Environment): Environment =>
     },
   });
 
-/** With what the platform adds: the secret's value. */
+/** Returns a function's environment variables, including the secret value that the platform injects. */
 function environmentOf({ values }: Planned): Environment {
   const environment = variables(at(values, 'service_config', 'environment_variables'));
   const secret = at(values, 'service_config', 'secret_environment_variables');
@@ -54,16 +54,16 @@ function environmentOf({ values }: Planned): Environment {
   return { ...environment, [text(at(secret, 'key'))]: text(version?.values['secret_data']) };
 }
 
-describe('the variables of', () => {
+describe('planned environment variables:', () => {
   for (const { address, values } of ofType('google_cloudfunctions2_function')) {
-    test(`${address} are what the function reads`, () => {
+    test(`the function ${address} starts with its variables`, () => {
       const environment = environmentOf({ address, type: '', values });
       const config = readFunction(watched(environment), text(at(values, 'build_config', 'entry_point')));
       assert.equal(config['name'], at(values, 'build_config', 'entry_point'));
       assert.equal(config['consumer'], values['name']);
     });
 
-    test(`${address} fit its subscription`, () => {
+    test(`the timeouts of ${address} do not conflict with its subscription`, () => {
       const environment = variables(at(values, 'service_config', 'environment_variables'));
       const own = ofType('google_pubsub_subscription').find(
         (one) => one.values['name'] === environment['SOURCE_SUBSCRIPTION'],
@@ -86,7 +86,7 @@ describe('the variables of', () => {
     });
   }
 
-  test('a delay function with a policy also name its return topic', () => {
+  test('a delay function with a policy requires RETURN_TOPIC', () => {
     const later = ofType('google_cloudfunctions2_function').find(({ values }) => values['name'] === 'later');
     const environment = { ...environmentOf(later!), EXPIRE_AFTER: '10m' };
     assert.throws(() => readFunction(environment, 'delay'), /RETURN_TOPIC is not set/);
@@ -96,10 +96,10 @@ describe('the variables of', () => {
     );
   });
 
-  test('the republisher on App Engine are what it reads', () => {
+  test('the republisher on App Engine starts with its variables', () => {
     const [version] = ofType('google_app_engine_standard_app_version');
     const environment = variables(version?.values['env_variables']);
-    // What App Engine sets by itself.
+    // App Engine sets these two variables itself.
     const config = readRepublisher(
       watched({ ...environment, GAE_ENV: 'standard', GOOGLE_CLOUD_PROJECT: 'demo-project' }),
     );
@@ -109,7 +109,7 @@ describe('the variables of', () => {
     );
   });
 
-  test('the republisher on Cloud Run are what it reads, and its callers call it where it is', () => {
+  test('the republisher on Cloud Run and the function that calls it agree on the URL and account', () => {
     const [service] = ofType('google_cloud_run_v2_service');
     const env = at(service?.values, 'template', 'containers') as {
       env: readonly { name: string; value: string }[];
@@ -126,7 +126,7 @@ describe('the variables of', () => {
   });
 });
 
-/** What is read, and no module sets. */
+/** Variables that the code reads but no module sets, with the reason. */
 const NOT_SET: Readonly<Record<string, string>> = {
   CLOUD_TASKS_EMULATOR_HOST: 'of the local stack',
   DELAY_QUEUE: 'DELAY_QUEUES is set instead',
@@ -138,13 +138,13 @@ const NOT_SET: Readonly<Record<string, string>> = {
   PUBSUB_EMULATOR_HOST: 'of the local stack',
   QUEUE_MAX_ATTEMPTS: 'the queues have no limit',
 };
-/** What is set, and neither of them reads. */
+/** Variables that a module sets but neither the functions nor the republisher read, with the reason. */
 const NOT_READ: Readonly<Record<string, string>> = {
   LOG_EXECUTION_ID: 'of the platform',
   NODE_EXTRA_CA_CERTS: 'of Node',
 };
 
-test('every variable that is read can be set by a module, and every one that is set is read', async () => {
+test('the modules set exactly the environment variables that the code reads', async () => {
   const files = [
     'guarantee/main',
     'guarantee/model',

@@ -1,4 +1,6 @@
-/** Runs the Firebase recipe's commands for failing events as they are printed, with gcloud against the stand-in APIs. */
+/**
+ * Runs the Firebase recipe's commands for failed events exactly as printed, with the real gcloud and fake Google APIs.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,11 +1,11 @@
 /**
- * Filters of alerts and dashboards, judged against the metrics that there are; and filters of the log, run on entries.
- * Only the forms that the modules use are understood: anything else is a finding.
+ * Validates the filters of alerts and dashboards against the known metrics, and evaluates log filters on log entries.
+ * Only the syntax that the modules use is supported, and any other syntax is reported as a problem.
  */
 import { isObject, type Json, objectOf, textOf } from './module.ts';
 import { ALIGNERS, JOB_GAUGES, LABELS, METRICS } from './known-values.ts';
 
-/** A line for each problem of a filter of time series, with the aligner that goes with it. */
+/** Validates a time series filter and its aligner. Returns one line per problem. */
 export function checkMetricFilter(filter: string, aligner: string): readonly string[] {
   const type = /metric\.type ?= ?"([^"]+)"/.exec(filter)?.[1] ?? '';
   const metric = METRICS[type];
@@ -26,7 +26,7 @@ export function checkMetricFilter(filter: string, aligner: string): readonly str
   return problems;
 }
 
-/** A line for a query in PromQL that asks for another metric than the gauges of jobs. */
+/** Returns a problem if a PromQL query does not use one of the job gauges. */
 export function checkQuery(query: string): readonly string[] {
   const gauge = /\((?:\w+:)?pubsub_guarantees_jobs_(\w+)[)[{]/.exec(query)?.[1];
   return gauge !== undefined && JOB_GAUGES.includes(gauge)
@@ -34,7 +34,7 @@ export function checkQuery(query: string): readonly string[] {
     : [`there is no metric of jobs in it: ${query}`];
 }
 
-/** Every filter in the JSON of a dashboard. */
+/** Validates every filter in a dashboard's JSON. */
 export function checkDashboard(json: Json): readonly string[] {
   if (Array.isArray(json)) return json.flatMap((item: Json) => checkDashboard(item));
   if (!isObject(json)) return [];
@@ -45,7 +45,9 @@ export function checkDashboard(json: Json): readonly string[] {
   return [...own, ...Object.values(json).flatMap(checkDashboard)];
 }
 
-/** Whether an entry of the log passes: comparisons for equality, of one value or one of several, with NOT and AND. */
+/**
+ * Returns whether a log entry matches the filter. Supports equality with one value or a list of values, NOT and AND.
+ */
 export function passesLogFilter(filter: string, entry: Json): boolean {
   return filter.split(' AND ').every((comparison) => {
     if (comparison.startsWith('NOT ')) return !passesLogFilter(comparison.slice('NOT '.length), entry);

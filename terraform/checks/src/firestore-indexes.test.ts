@@ -1,8 +1,9 @@
 /**
- * The planned indexes and TTL policies against what the library does: the contracts of its stores run on the local
- * stack's Firestore, under the names of a deployment, with the planned indexes and no other. A query that lacks one is
- * refused there as the service would refuse it. Every place in the library that makes a query must have been there, and
- * every planned index must have been asked for: each is paid for with every write.
+ * Checks the planned Firestore indexes and TTL policies against the library. The store contract suites run on the local
+ * Firestore with only the planned indexes, and a query without an index is rejected as in production.
+ *
+ * Every query in the library must run here. Every planned index must be used, because each index adds cost to every
+ * write.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -32,7 +33,7 @@ type Client = {
   terminate(): Promise<void>;
 };
 
-/** By its place: the workspaces of what is deployed are no dependencies of the checks. */
+/** Imports by path, because the deployed workspaces are not dependencies of this one. */
 async function imported<Name extends string>(path: string, ...names: Name[]): Promise<Record<Name, Made>> {
   const module = (await import(new URL(`../../../${path}`, import.meta.url).href)) as Record<Name, Made>;
   for (const name of names) assert.equal(typeof module[name], 'function', `${path} has no ${name}`);
@@ -75,7 +76,7 @@ const planned: readonly JsonObject[] = (await readPlan('complete')).resources
   .map(({ values }) => values);
 const nameOf = (values: JsonObject): string => `${text(values['collection'])}.${text(values['field'])}`;
 
-/** As a firestore.indexes.json. */
+/** Converts planned fields to the format of firestore.indexes.json. */
 const definitionsOf = (fields: readonly JsonObject[]): { fieldOverrides: object[] } => ({
   fieldOverrides: fields.map((values) => ({
     collectionGroup: text(values['collection']),
@@ -116,7 +117,7 @@ client.request = (method, body, ...rest) => {
   return request.call(client, method, body, ...rest);
 };
 
-/** `file:line` of each `where` and `orderBy` that was called, and the fields that were named. */
+/** The `file:line` of each `where` and `orderBy` call that ran. `asked` has the queried fields. */
 const places = new Set<string>();
 const asked = new Set<string>();
 const query = Object.getPrototypeOf(Object.getPrototypeOf(client.collection('any'))) as Query;
@@ -130,7 +131,10 @@ for (const name of ['where', 'orderBy'] as const) {
   };
 }
 
-/** Of a map with a field for each shard the map: its fields inherit its index. */
+/**
+ * Returns the queried field's name. The per-shard fields of `pendingAt` count as the map itself, because they inherit
+ * its index.
+ */
 function nameAsked(field: unknown): string {
   const path = field as { formattedName?: string };
   const name = path.formattedName ?? String(field);
@@ -155,7 +159,7 @@ const inbox = firestoreInbox(client, { collection: suffixed('claims'), outbox })
 const instances = sagas.firestoreSagas(client, { collection: suffixed('sagas') });
 sagaStoreContract('the planned indexes', under({ store: instances, inbox }));
 
-/** A participant's own documents, which no module makes. */
+/** A participant's own collection, which no Terraform module manages. */
 const numbers = client.collection('numbers') as Numbers;
 const numberAt = (name: string): NumberRef => numbers.doc(name.replaceAll('/', '~'));
 choreographyContract(
@@ -175,7 +179,7 @@ choreographyContract(
   }),
 );
 
-describe('the records of the desk', () => {
+describe("Desk's records", () => {
   const records = firestoreRecords(client, 'pubsub-guarantees', systemClock()) as { commit: Made };
   beforeEach(async () => {
     for (const name of ['dead-letters', 'plans', 'audit']) {
@@ -185,7 +189,7 @@ describe('the records of the desk', () => {
   });
   recordsContract('the planned indexes', () => records);
 
-  test('dead letters and plans take an expiry', async () => {
+  test('dead letters and plans can be stored with an expiry time', async () => {
     const ended = { id: 'ended', over: 'absent', value: {}, expiresAtMs: Date.now() };
     assert.ok(
       await records.commit(['dead-letters', 'plans'].map((collection) => ({ ...ended, collection }))),
@@ -193,7 +197,7 @@ describe('the records of the desk', () => {
   });
 });
 
-test('claims and payloads find what they look for', async () => {
+test('the claim and payload stores work with the planned indexes', async () => {
   type Store = Record<string, (...given: unknown[]) => Promise<unknown>>;
   const claims = dedup.firestoreClaims(client, { collection: suffixed('claims') }) as Store;
   await claims['claim']?.(claimRequest());
@@ -203,21 +207,21 @@ test('claims and payloads find what they look for', async () => {
   await payloads['sweep']?.({ signal: new AbortController().signal });
 });
 
-test('locks are found in a collection of the caller’s own, by the index that Firestore makes of each field', async () => {
+test("the lock query works on a user's collection with Firestore's automatic single-field index", async () => {
   const accounts = client.collection('accounts') as Numbers;
   await accounts.doc('a').set({ lockedBy: 'order/17' });
   const locks = sagas.firestoreLocks(accounts) as { heldBy(saga: string, id: string): Promise<object[]> };
   assert.equal((await locks.heldBy('order', '17')).length, 1);
 });
 
-test('the checks for unmigrated data need no further index', async () => {
+test('the checks for unmigrated data work with the planned indexes', async () => {
   for (const store of [streams, ledger, outbox]) assert.equal(await findUnmigrated(store, 'c'), undefined);
   await (client.collection('old-inbox') as Numbers).doc('key.owner.000000').set({ v: 1, key: 'key' });
   const store = firestoreOutbox(client, { rows: 'old-inbox-rows' }) as Record<string, Made>;
   await assert.rejects(async () => store['first']?.('key.'), { code: 'STORE_NOT_MIGRATED' });
 });
 
-test('the upgrade needs no further index', async () => {
+test('the upgrade works with the planned indexes', async () => {
   const other = await opened(planned);
   try {
     await old.store(other.client, old.everyKind('pubsub-guarantees'));
@@ -228,7 +232,7 @@ test('the upgrade needs no further index', async () => {
   }
 });
 
-test('every place in the library that makes a query was there', async () => {
+test('every `where` and `orderBy` call in the library ran against the planned indexes', async () => {
   const library = fileURLToPath(new URL('../../../shared/src/', import.meta.url));
   const files = (await readdir(library, { recursive: true })).filter(
     (file) => file.endsWith('.ts') && !/\.test\.ts$|(?:testing|contracts|fixtures)\//.test(file),
@@ -245,7 +249,7 @@ test('every place in the library that makes a query was there', async () => {
   );
 });
 
-test('no index is planned that no query asks for', () => {
+test('every planned index is used by a query', () => {
   const indexed = planned.filter((values) => indexesOf(values).length > 0).map(nameOf);
   assert.deepEqual(
     indexed.filter((name) => !asked.has(name)),
@@ -253,15 +257,15 @@ test('no index is planned that no query asks for', () => {
   );
 });
 
-test('what is written with an expiry has a TTL policy, and nothing else has', () => {
+test('exactly the collections that are written with expiresAt have a TTL policy', () => {
   const policies = planned.filter((values) => 'ttl_config' in values).map(nameOf);
   assert.deepEqual(policies.toSorted(), [...expiring].map((name) => `${name}.expiresAt`).toSorted());
 });
 
-test('every collection of the library that was queried has its other fields without an index', () => {
+test('every queried library collection exempts its other fields from indexing', () => {
   const queried = new Set([...asked].map((name) => name.slice(0, name.indexOf('.'))));
   const collections = [...queried].filter((name) => name.startsWith(suffixed('')));
-  // What is not the library's is named here, so that a store under another name is not passed over.
+  // Lists the non-library collections explicitly, so that a store with an unexpected collection name is noticed.
   assert.deepEqual(
     [...queried].filter((name) => !collections.includes(name)),
     ['accounts', 'old-inbox-rows', 'old-inbox'],
@@ -299,7 +303,7 @@ const LOST: Readonly<Record<string, readonly [field: string, change: JsonObject,
   ],
 };
 for (const [title, [field, change, find]] of Object.entries(LOST)) {
-  test(`a planned index that ${title} is missed`, async () => {
+  test(`a query fails if its planned index ${title}`, async () => {
     const other = await opened(
       planned.map((values) => (nameOf(values) === field ? { ...values, ...change } : values)),
     );

@@ -1,4 +1,4 @@
-/** What a first deployment needs, as the recorded plans and the modules' text show it. */
+/** Checks the recorded plans and the module sources for the requirements of a first deployment. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
@@ -24,7 +24,7 @@ test('no module reads an attribute of a grant, because the provider rewrites the
   }
 });
 
-test('the default App Engine account gets the build roles in bindings that are not the user’s', () => {
+test('the default App Engine account gets its build roles in conditional bindings, apart from the user’s', () => {
   const grants = planned('google_project_iam_member')
     .filter(({ member }) => member === 'serviceAccount:demo-project@appspot.gserviceaccount.com')
     .map((grant) => `${text(grant['role'])} as ${text(at(grant, 'condition', 'title'))}`);
@@ -48,7 +48,7 @@ test('the build account can read every bucket in which Google stages sources', (
   ]);
 });
 
-test('the sweep has no retry_config, which Google drops and every plan would add again', () => {
+test('the sweep job has no retry_config, because Google drops it and every plan would show a change', () => {
   const job = modules
     .get('modules/sweep')
     ?.resources.find(({ type }) => type === 'google_cloud_scheduler_job');
@@ -63,7 +63,7 @@ test('the default runtime is nodejs24', () => {
   assert.deepEqual(new Set(runtimes), new Set(['nodejs24']));
 });
 
-test('the stub returns 503 to a task and to a browser', async (t) => {
+test('the App Engine stub service returns 503 for GET and POST requests', async (t) => {
   const server = createServer();
   t.after(() => server.close());
   // The stub would listen on every interface, so its listener runs in this server on loopback.

@@ -1,6 +1,6 @@
 /**
- * `deploy/gcloud.sh` in a project that has things already: it creates nothing twice, sets back what was changed, and stops
- * before its first change where something has one of its names and cannot be made what is wanted.
+ * Tests `deploy/gcloud.sh` in a project that already has resources. It creates nothing twice and restores changed
+ * settings. If an existing resource with the same name is incompatible, it stops before its first change.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ after(async () => all.close());
 const ready = await all.project(WITH_APIS);
 const run: Projects['run'] = async (args, options) => all.run(args, { state: ready, ...options });
 
-test('in a project that has it all, nothing is created, and no password is stored again', async () => {
+test('a second run creates nothing and does not store the Redis password again', async () => {
   const first = await run(REDIS);
   const second = await run(REDIS, { state: first.state });
   assert.equal(second.code, 0, second.err);
@@ -33,7 +33,7 @@ test('in a project that has it all, nothing is created, and no password is store
   }
 });
 
-test('a setting that was changed by hand is set back', async () => {
+test('a second run reapplies the settings of existing queues, subscriptions and alerts', async () => {
   const first = await run(PIPE);
   const { changes } = await run([...PIPE, '--notification-channels=projects/p/notificationChannels/7'], {
     state: first.state,
@@ -144,7 +144,7 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [[...PIPE, '--outbox', 'you:topic'], /with the name of a --function/],
 ];
 for (const [args, says] of REFUSED) {
-  test(`refused with what is accepted: ${says.source}`, async () => {
+  test(`an invalid argument is rejected before any change: ${says.source}`, async () => {
     const { code, err, changes } = await run(args);
     assert.equal(code, 1);
     assert.match(err, says);
@@ -152,7 +152,7 @@ for (const [args, says] of REFUSED) {
   });
 }
 
-test('the outbox gives dedup a sweep, and the right to publish to exactly the topics that it is given', async () => {
+test('--outbox gives a dedup function a sweep job and publish access to the listed topics', async () => {
   const { code, err, changes } = await run([...REDIS, '--outbox=orders-once:orders,orders-unique']);
   assert.equal(code, 0, err);
   assert.ok(changes.some((line) => line.startsWith('scheduler jobs create http orders-once-sweep')));

@@ -1,4 +1,4 @@
-/** `deploy/gcloud.sh` changes only the App Engine versions of the republisher. */
+/** Tests that `deploy/gcloud.sh` changes only the App Engine versions that belong to the republisher. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { WITH_APIS } from './gcloud-project/kinds.ts';
@@ -17,14 +17,14 @@ async function deployOver(variables: readonly string[]): Promise<Ran> {
   return all.run(ARGS, { state });
 }
 
-test('a service that runs another program is not taken over', async () => {
+test('the script stops if the App Engine service runs another program', async () => {
   // A subscriber that delays messages has this variable too.
   const { code, err, changes } = await deployOver(['DEAD_LETTER_TOPIC']);
   assert.deepEqual([code, changes], [1, []]);
   assert.match(err, /service default runs another program \(version live\)/);
 });
 
-test('the stub is replaced, and the republisher gets its traffic back after a rollback', async () => {
+test("a deployment replaces the stub, and restores the republisher's traffic after a rollback", async () => {
   const first = await deployOver(['PUBSUB_GUARANTEES_STUB']);
   assert.equal(first.code, 0, first.err);
   const traffic = async ({ state }: Ran) => (await contents(state))['app traffic default'] ?? '';
@@ -34,7 +34,7 @@ test('the stub is replaced, and the republisher gets its traffic back after a ro
   assert.equal(await traffic(await all.run(ARGS, { state: first.state })), deployed);
 });
 
-test('only the four newest idle versions of the republisher stay, and other versions are not touched', async () => {
+test('cleanup keeps the four newest idle republisher versions and every version of other programs', async () => {
   const state = await all.project(WITH_APIS);
   for (const [index, id] of ['f', 'b', 'e', 'a', 'd', 'c'].entries()) {
     await addVersion(state, { service, id, variables: REPUBLISHER, age: index + 2, serves: id === 'f' });

@@ -1,5 +1,6 @@
 /**
- * `deploy/gcloud.sh --destroy`: takes away what runs, keeps what holds messages, can be broken off, and be undone.
+ * Tests `deploy/gcloud.sh --destroy`. It removes the running services and keeps the resources that hold messages. It
+ * can be resumed after an interruption, and a new deployment reverses it.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -8,7 +9,7 @@ import { after, describe, test } from 'node:test';
 import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/kinds.ts';
 import { contents, type Projects, projects, type Ran } from './gcloud-project/project.ts';
 
-/** `npm run test:deep` breaks off at each kind of command. */
+/** `npm run test:deep` interrupts the script at every kind of command. */
 const IS_DEEP = Number(process.env['TEST_SCHEDULES'] ?? 300) >= 3_000;
 
 const all = await projects();
@@ -31,7 +32,7 @@ const DEFAULT_ACCOUNT_GRANTS = [
 
 const gone = await destroy(whole);
 
-test('--destroy takes away what runs and every right, and keeps, stopped, what holds messages', async () => {
+test('--destroy removes services and grants, and pauses the resources that hold messages', async () => {
   const { code, err, out, state } = gone;
   assert.equal(code, 0, err);
   const left = await contents(state);
@@ -73,7 +74,7 @@ test('--destroy takes away what runs and every right, and keeps, stopped, what h
   }
 });
 
-test('a deployment after --destroy comes to the same as before', async () => {
+test('a deployment after --destroy restores the original state', async () => {
   const again = await all.run(EVERYTHING, { state: gone.state });
   assert.equal(again.code, 0, again.err);
   await sameAs(again, whole, 'deployed again');
@@ -91,9 +92,9 @@ test('--destroy removes the grant for builds whose condition lacks the upload bu
   assert.deepEqual(Object.keys(await contents(destroyed.state)).filter(isForBuilds), []);
 });
 
-describe('--destroy that breaks off is run again, and comes to the same:', { concurrency: 2 }, () => {
+describe('an interrupted --destroy reaches the same state when it is rerun:', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(gone.changes, IS_DEEP)) {
-    test(`at ${number}, ${command.slice(0, 60)}`, async () => {
+    test(`after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await destroy(whole, { failAt: number });
       assert.equal(broken.code, 1);
       assert.equal(broken.changes.length, number, `went on after ${command}`);
@@ -104,7 +105,7 @@ describe('--destroy that breaks off is run again, and comes to the same:', { con
   }
 });
 
-test('--destroy of some of the functions changes nothing, because the others use the same queues', async () => {
+test('--destroy changes nothing if a function that it does not name uses the same queues', async () => {
   const { code, err, changes } = await all.run(
     ['--function', 'orders-once:dedup:orders:orders-unique', '--desk', '--destroy'],
     { state: whole.state },
@@ -114,7 +115,7 @@ test('--destroy of some of the functions changes nothing, because the others use
   assert.deepEqual(changes, []);
 });
 
-test('an orchestrator of sagas is taken away like the others, with its topics kept, and others do not go without it', async () => {
+test('--destroy removes a saga function only if it is named, and keeps its topics', async () => {
   const sagas =
     '--function order-sagas:saga:saga:stock,couriers --enable-services --app-engine-service later'.split(' ');
   const deployed = await all.run(sagas, { state: empty });
@@ -138,7 +139,7 @@ test('an orchestrator of sagas is taken away like the others, with its topics ke
   ]);
 });
 
-test('--destroy with --dry-run prints what it would run, and runs nothing', async () => {
+test('--destroy with --dry-run prints its commands and changes nothing', async () => {
   const { code, out, changes } = await all.run([...EVERYTHING, '--destroy', '--dry-run'], {
     state: whole.state,
   });
@@ -148,7 +149,7 @@ test('--destroy with --dry-run prints what it would run, and runs nothing', asyn
   assert.doesNotMatch(out, /^gcloud .* (create|deploy) /m);
 });
 
-test('--destroy in an empty project has nothing to do', async () => {
+test('--destroy in an empty project succeeds and changes nothing', async () => {
   const { code, err, state } = await all.run([...EVERYTHING, '--destroy'], { state: empty });
   assert.equal(code, 0, err);
   assert.deepEqual(await contents(state), await contents(empty));

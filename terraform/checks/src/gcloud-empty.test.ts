@@ -1,13 +1,13 @@
 /**
- * `deploy/gcloud.sh` in an empty project, where every API is off and goes on refusing for a while after it was turned
- * on; and broken off at each kind of its commands and run again.
+ * Tests `deploy/gcloud.sh` in an empty project, where every API is disabled and keeps rejecting calls for a while after
+ * it is enabled. The script is also interrupted at each kind of command and rerun.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/kinds.ts';
 import { contents, projects, type Ran } from './gcloud-project/project.ts';
 
-/** `npm run test:deep` breaks off at each kind of command. */
+/** `npm run test:deep` interrupts the script at every kind of command. */
 const IS_DEEP = Number(process.env['TEST_SCHEDULES'] ?? 300) >= 3_000;
 
 const all = await projects();
@@ -16,7 +16,7 @@ const empty = await all.project(WITH_APP);
 
 const whole = await all.run(EVERYTHING, { state: empty });
 
-test('an empty project gets everything in one run', async () => {
+test('one run creates every resource in an empty project', async () => {
   assert.equal(whole.code, 0, whole.err);
   assert.ok(whole.changes.length > 100);
   const has = Object.keys(await contents(whole.state));
@@ -33,11 +33,11 @@ test('an empty project gets everything in one run', async () => {
   }
 });
 
-test('the APIs come first, because nothing can be asked for without them', () => {
+test('the script enables the APIs before any other change', () => {
   assert.match(whole.changes[0] ?? '', /^services enable /);
 });
 
-test('an API that is off is not taken for a thing that is missing, and without --enable-services nothing is changed', async () => {
+test('without --enable-services, the script lists the disabled APIs and changes nothing', async () => {
   const { code, err, changes } = await all.run(
     EVERYTHING.filter((word) => word !== '--enable-services'),
     { state: empty },
@@ -51,15 +51,15 @@ const sameAs = async (one: Ran, other: Ran, what: string): Promise<void> => {
   assert.deepEqual(await contents(one.state), await contents(other.state), what);
 };
 
-test('a second run comes to the same', async () => {
+test('a second run leaves the project unchanged', async () => {
   const again = await all.run(EVERYTHING, { state: whole.state });
   await sameAs(again, whole, 'a second run');
 });
 
-// A test each, so that a busy machine's time limit is for one.
-describe('a run that breaks off is run again, and comes to the same:', { concurrency: 2 }, () => {
+// Each case is a separate test, so that it has its own timeout on a busy machine.
+describe('an interrupted deployment reaches the same state when it is rerun:', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(whole.changes, IS_DEEP)) {
-    test(`at ${number}, ${command.slice(0, 60)}`, async () => {
+    test(`after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await all.run(EVERYTHING, { state: empty, failAt: number });
       assert.equal(broken.code, 1, broken.out);
       assert.equal(broken.changes.length, number, `went on after ${command}`);

@@ -20,7 +20,7 @@ const destroy = async (state: string, faults: Faults = {}): Promise<Ran> =>
 const deployed = await deploy({ LACKING: 'datastore.indexes.update' });
 const destroyed = await destroy(deployed.state);
 
-test('either permission for indexes is enough, but one is required', async () => {
+test('a deployment needs either datastore.indexes.update or datastore.schemas.update', async () => {
   assert.equal(deployed.code, 0, deployed.err);
   assert.equal((await deploy({ LACKING: 'datastore.schemas.update' })).code, 0);
   const { code, err, changes } = await deploy({
@@ -62,7 +62,7 @@ for (const [ASKED, REFUSAL] of DELAYS) {
   });
 }
 
-test('retries end after ten minutes, with the command and its error', async () => {
+test('the script stops retrying after ten minutes and prints the command and its error', async () => {
   const faults = {
     ASKED: 'eventarc triggers create',
     REFUSAL: 'Denied while using the Eventarc Service Agent.',
@@ -113,7 +113,7 @@ test('a deployment resumes only the queues that --destroy paused', async () => {
   }
 });
 
-test('a second --destroy succeeds and changes nothing, also for a republisher on Cloud Run', async () => {
+test('a second --destroy succeeds and changes nothing, even with --republisher=cloud-run', async () => {
   const second = await all.run([...ARGS, '--destroy', '--republisher=cloud-run'], { state: destroyed.state });
   assert.equal(second.code, 0, second.err);
   assert.deepEqual(await contents(second.state), await contents(destroyed.state));

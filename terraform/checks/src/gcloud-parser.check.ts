@@ -1,6 +1,6 @@
 /**
- * The installed gcloud's own parser takes every command that `deploy/gcloud.sh` calls, reads included, and every command
- * of the procedures in the documentation. Nothing is run.
+ * Checks that the installed gcloud's argument parser accepts every command that `deploy/gcloud.sh` calls and every
+ * gcloud command in the documentation. No command is executed.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import { EVERYTHING, WITH_APP } from './gcloud-project/kinds.ts';
 import { projects } from './gcloud-project/project.ts';
 import { googleApis, needsGcloud } from './google/server.ts';
 
-/** Prints each line that the parser refuses. */
+/** A Python program that prints each input line that gcloud's parser rejects. */
 const PARSES = `
 import gc, sys, shlex
 gc.disable()
@@ -33,7 +33,7 @@ function installation(env: NodeJS.ProcessEnv): Readonly<{ root: string; python: 
   return { root, python, release: Number.parseInt(version, 10) };
 }
 
-test('gcloud itself takes every command', needsGcloud, async (t) => {
+test("gcloud's parser accepts every command of the deploy script and the docs", needsGcloud, async (t) => {
   const apis = await googleApis();
   t.after(async () => apis.close());
   const env = { PATH: process.env['PATH'], ...apis.environment };
@@ -59,7 +59,7 @@ test('gcloud itself takes every command', needsGcloud, async (t) => {
     const ran = await all.run([...args, ...more], { state });
     assert.equal(ran.code, 0, ran.err);
     state = ran.state;
-    // gcloud has the flags of direct VPC egress since 558.
+    // gcloud supports the direct VPC egress flags from release 558.
     for (const line of ran.calls)
       lines.add(
         sdk.release >= 558

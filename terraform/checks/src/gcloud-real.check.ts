@@ -40,24 +40,28 @@ const grants = (resources: Resources): readonly string[] =>
     )
     .toSorted();
 
-test('a new project gets every alert and the dashboard, and only once', needsGcloud, async (t) => {
-  const [all, apis] = await Promise.all([projects(), googleApis()]);
-  t.after(async () => Promise.all([all.close(), apis.close()]));
-  const args = ['--function', 'once:dedup:orders:unique'];
-  const expected = await plannedTitles(all, args);
-  assert.equal(expected.length, 6);
-  const options = {
-    state: await all.project(WITH_APIS),
-    faults: { REAL: '^(alpha )?monitoring ' },
-    environment: apis.environment,
-  };
-  for (const run of ['first', 'second']) {
-    const { code, err } = await all.run(args, options);
-    assert.equal(code, 0, err);
-    assert.deepEqual(monitoringTitles(apis.resources), expected, `${run} run`);
-  }
-  assert.deepEqual(apis.strays, []);
-});
+test(
+  'a new project gets every alert and the dashboard, and a second run adds no duplicates',
+  needsGcloud,
+  async (t) => {
+    const [all, apis] = await Promise.all([projects(), googleApis()]);
+    t.after(async () => Promise.all([all.close(), apis.close()]));
+    const args = ['--function', 'once:dedup:orders:unique'];
+    const expected = await plannedTitles(all, args);
+    assert.equal(expected.length, 6);
+    const options = {
+      state: await all.project(WITH_APIS),
+      faults: { REAL: '^(alpha )?monitoring ' },
+      environment: apis.environment,
+    };
+    for (const run of ['first', 'second']) {
+      const { code, err } = await all.run(args, options);
+      assert.equal(code, 0, err);
+      assert.deepEqual(monitoringTitles(apis.resources), expected, `${run} run`);
+    }
+    assert.deepEqual(apis.strays, []);
+  },
+);
 
 test('gcloud lists and deletes App Engine versions as the script expects', needsGcloud, async (t) => {
   const [all, apis] = await Promise.all([projects(), googleApis()]);
@@ -117,7 +121,10 @@ const lifeCycle = {
   skip: needsGcloud.skip || (!isFull && 'set TEST_GCLOUD=full; it takes about ten minutes'),
 };
 
-test('the life cycle of a deployment', { ...lifeCycle, concurrency: 2 }, async (t) => {
+test('the script deploys, destroys and redeploys with the real gcloud', {
+  ...lifeCycle,
+  concurrency: 2,
+}, async (t) => {
   // The first POST to each of these paths fails, as it does in a new project.
   const delays = new Map([
     [
@@ -178,7 +185,7 @@ test('the life cycle of a deployment', { ...lifeCycle, concurrency: 2 }, async (
     assert.deepEqual(queueStates(apis), ['RUNNING', 'PAUSED']);
   };
 
-  // The second run uses a copy of the project, so that it can run beside the other steps.
+  // The second run uses a copy of the project, so that it can run concurrently with the other steps.
   for (const [key, resource] of project.resources) copy.resources.set(key, resource);
   const secondRun = t.test('a second run changes nothing', async () => deployAgain(copy));
   for (const title of ['--destroy removes everything that runs', 'a second --destroy succeeds']) {

@@ -1,6 +1,6 @@
 /**
- * `deploy/gcloud.sh`: what its dry run prints comes to what Terraform plans; it changes nothing before every check has
- * passed; and what is there already it does not create again. A program of our own stands in for gcloud.
+ * Tests `deploy/gcloud.sh` with a fake gcloud. Its dry run must match the Terraform plan. It must change nothing before
+ * all checks have passed, and must not recreate existing resources.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
@@ -44,7 +44,7 @@ const EXISTING = [
   }).flat(),
 ];
 
-/** What the pages of the desk need, which Terraform alone deploys. */
+/** Matches the resources of Desk's web services, which only Terraform deploys. */
 const OF_PAGES = /\["(view|operate|iap\.)|custom_role\.doctor/;
 
 type Ran = Readonly<{ code: number; out: string; err: string }>;
@@ -69,7 +69,7 @@ const LATER = ['--app-engine-service', 'later'];
 const whole = await against({}, LATER);
 
 describe('the dry run', () => {
-  test('comes to what Terraform plans for complete', async () => {
+  test('matches the Terraform plan of the example "complete"', async () => {
     const { code, out, err } = await script(['--dry-run', ...COMPLETE]);
     assert.equal(code, 0, err);
     assert.deepEqual(
@@ -78,7 +78,7 @@ describe('the dry run', () => {
     );
   });
 
-  test('comes to what Terraform plans for existing-project, which enables no services', async () => {
+  test('matches the Terraform plan of the example "existing-project", apart from enabling APIs', async () => {
     const { code, out, err } = await script(['--dry-run', ...EXISTING]);
     assert.equal(code, 0, err);
     const plan = factsOfPlan((await readPlan('existing-project')).resources);
@@ -89,7 +89,7 @@ describe('the dry run', () => {
     );
   });
 
-  test('comes to what Terraform plans with Redis, relays of outboxes and an orchestrator of sagas', async () => {
+  test('matches the Terraform plan with Redis, outbox relays and a saga orchestrator', async () => {
     const { code, out, err } = await script(['--dry-run', ...ON_REQUEST]);
     assert.equal(code, 0, err);
     const plan = factsOfPlan(
@@ -102,7 +102,7 @@ describe('the dry run', () => {
     ]);
   });
 
-  test('that lacks a grant, or says another deadline, differs from the plan', async () => {
+  test('is reported as different from the plan if a grant is missing or an ack deadline differs', async () => {
     const { out } = await script(['--dry-run', ...COMPLETE]);
     const plan = factsOfPlan((await readPlan('complete')).resources);
     const without = out
@@ -120,7 +120,7 @@ describe('the dry run', () => {
     ]);
   });
 
-  test('describes a deployment as Terraform does', async () => {
+  test('prints the same deployment description as Terraform with --describe', async () => {
     for (const [name, args] of [
       ['complete', COMPLETE],
       ['existing-project', EXISTING],
@@ -139,7 +139,7 @@ describe('the dry run', () => {
     }
   });
 
-  test('needs neither gcloud nor a package', async () => {
+  test('works without gcloud and without built packages', async () => {
     const { code, err } = await script(['--dry-run', '--packages', '/nowhere', ...COMPLETE], {
       PATH: '/usr/bin:/bin',
     });
@@ -147,7 +147,7 @@ describe('the dry run', () => {
   });
 });
 
-describe('what is asked for wrongly is refused with what is accepted:', () => {
+describe('invalid arguments are rejected with an explanation:', () => {
   const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
     [[], /--project is not set/],
     [IN_PROJECT, /--function is not set/],
@@ -202,7 +202,7 @@ describe('what is asked for wrongly is refused with what is accepted:', () => {
   }
 });
 
-describe('with a gcloud', () => {
+describe('with a fake gcloud', () => {
   const CHECKS: Readonly<Record<string, readonly [Given, RegExp]>> = {
     'another active project': [
       { faults: { ASKED: 'config get-value', ANSWER: 'other' } },
@@ -235,7 +235,7 @@ describe('with a gcloud', () => {
     });
   }
 
-  test('sagas without their definitions end the run before anything is changed, and are deployed with them', async () => {
+  test('a saga function is deployed only if its definitions module exists', async () => {
     const saga = [
       '--function',
       'order-sagas:saga:saga:stock',
@@ -258,7 +258,7 @@ describe('with a gcloud', () => {
     assert.doesNotMatch(deployed ?? '', /TARGET_TOPIC/);
   });
 
-  test('an empty project gets what the dry run prints', async () => {
+  test('a real run in an empty project executes the commands that the dry run prints', async () => {
     const dry = await against({}, ['--dry-run', ...LATER]);
     const { code, err, out } = whole;
     assert.equal(code, 0, err);
@@ -275,7 +275,7 @@ describe('with a gcloud', () => {
     assert.match(out, /services identity create/);
   });
 
-  test('App Engine gets the republisher with its variables', async () => {
+  test("the republisher's app.yaml contains its environment variables", async () => {
     assert.deepEqual((await readFile(join(whole.state, 'app service later'), 'utf8')).split('\n'), [
       'runtime: nodejs24',
       'service: later',
@@ -290,7 +290,7 @@ describe('with a gcloud', () => {
     ]);
   });
 
-  test('nothing is created again, and what may have changed is updated', async () => {
+  test('a second run updates existing resources and creates nothing', async () => {
     const { code, err, changes: changed } = await against({ state: whole.state }, LATER);
     assert.equal(code, 0, err);
     assert.deepEqual(
@@ -311,7 +311,7 @@ describe('with a gcloud', () => {
     }
   });
 
-  test('--describe changes nothing, and prints what the desk was deployed with', async () => {
+  test('--describe changes nothing, and prints the description that Desk was deployed with', async () => {
     const options = '--title="a\\b&c"';
     const args = [
       '--function',
@@ -328,7 +328,7 @@ describe('with a gcloud', () => {
     assert.ok(deployed.changes.some((line) => line.includes(`;DESK_DESCRIPTION=${out.trim()};`)));
   });
 
-  test('an answer that is neither yes nor no ends the run, because the thing may be there', async () => {
+  test('the script stops if it cannot determine whether a resource exists', async () => {
     const { code, err } = await against({
       faults: { ASKED: 'pubsub topics describe', REFUSAL: 'unavailable' },
     });
@@ -336,7 +336,7 @@ describe('with a gcloud', () => {
     assert.match(err, /topics describe orders .* unavailable/);
   });
 
-  test('missing APIs are enabled where that is asked for', async () => {
+  test('--enable-services enables the missing APIs', async () => {
     const { code, changes } = await against({ state: withoutTasks }, ['--enable-services']);
     assert.equal(code, 0);
     assert.ok(changes.includes('services enable cloudtasks.googleapis.com --project=demo-project'));
@@ -345,9 +345,13 @@ describe('with a gcloud', () => {
 
 const hasShellcheck = spawnSync('shellcheck', ['--version']).status === 0;
 
-test('shellcheck has nothing to say', hasShellcheck ? {} : { skip: 'shellcheck is not on the path' }, () => {
-  const { status, stdout } = spawnSync('shellcheck', ['--external-sources', '--check-sourced', SCRIPT], {
-    encoding: 'utf8',
-  });
-  assert.equal(status, 0, stdout);
-});
+test(
+  'shellcheck reports no problems in the deploy script',
+  hasShellcheck ? {} : { skip: 'shellcheck is not on the path' },
+  () => {
+    const { status, stdout } = spawnSync('shellcheck', ['--external-sources', '--check-sourced', SCRIPT], {
+      encoding: 'utf8',
+    });
+    assert.equal(status, 0, stdout);
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * The loader, Terraform, the deploy script and the running code agree on generated config files. The test takes a fixed
- * sample of the files, or all of them with TEST_AGREEMENT=full.
+ * Checks that the config loader, Terraform, the deploy script and the running code treat generated config files alike.
+ * The test uses a fixed sample of the files, or all of them with TEST_AGREEMENT=full.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -16,13 +16,13 @@ import { inTerraform } from './in-terraform.ts';
 import { disagreements, type Verdict, type Verdicts } from './verdict.ts';
 
 const SAMPLE_SIZE = 80;
-/** Terraform's time for one file grows with the number of files in a run. */
+/** Files are planned in batches, because Terraform's time per file grows with the number of files in a run. */
 const BATCH_SIZE = 80;
 
 const there = await terraform();
 after(async () => there?.close());
 
-/** Ordering by a hash keeps most of the sample when the model changes. */
+/** Sorting by hash keeps most of the sample the same when the config model changes. */
 function sampleOf(files: readonly string[]): readonly string[] {
   const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex');
   return files.toSorted((left, right) => hashOf(left).localeCompare(hashOf(right))).slice(0, SAMPLE_SIZE);
@@ -50,39 +50,46 @@ const report = (files: readonly string[], verdicts: readonly Verdicts[]): string
     disagreements(files[index]!, each).map((line) => `${files[index]}\n  ${line}`),
   );
 
-test('all routes accept, reject and warn about the same files', needsProvider, async (t) => {
-  const subscriptions = Object.fromEntries(
-    ['one', 'two'].flatMap((name) => [name, `${name}-return`]).map((name) => [name, {}]),
-  );
-  const seed = seedFrom({ project: 'my-shop', topics: { messages: { subscriptions } } });
-  const stack = await startStack({ portBase: 0, project: 'my-shop', seed });
-  t.after(async () => stack.close());
-  const { LOCAL_STACK_CONTROL: _control, ...addresses } = environmentOf(stack.addresses);
-  Object.assign(process.env, addresses);
-  await writeFile(join(there!.folder, 'sagas.ts'), '');
-
-  const files = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
-  const verdicts = await verdictsOf(files);
-  const counts = {
-    accepted: verdicts.filter(({ loader }) => loader.errors.length === 0).length,
-    warned: verdicts.filter(({ loader }) => loader.warnings.length > 0).length,
-    rejected: verdicts.filter(({ loader }) => loader.errors.length > 0).length,
-    throughScript: verdicts.filter(({ script }) => script !== undefined).length,
-  };
-  t.diagnostic(`${files.length} files: ${JSON.stringify(counts)}`);
-  const found = report(files, verdicts);
-  assert.equal(found.length, 0, `${found.length} disagreements:\n${found.join('\n')}`);
-  assert.ok(Math.min(...Object.values(counts)) > 0, JSON.stringify(counts));
-
-  await t.test('a rule that Terraform lacks is a disagreement', async () => {
-    const model = join(there!.folder, 'modules/policy/rules/model.tf');
-    await writeFile(model, (await readFile(model, 'utf8')).replace(/^.*"select.deliverAt"\], when.*\n/m, ''));
-    const both = generateFiles()
-      .filter((text) => /"kind":"delay".*"delay":.*"deliverAt":/.test(text))
-      .slice(0, 1);
-    assert.match(
-      report(both, await verdictsOf(both)).join(),
-      /terraform accepts it, .*select\.deliverAt of one/,
+test(
+  'the loader, Terraform, the deploy script and the code accept and reject the same config files',
+  needsProvider,
+  async (t) => {
+    const subscriptions = Object.fromEntries(
+      ['one', 'two'].flatMap((name) => [name, `${name}-return`]).map((name) => [name, {}]),
     );
-  });
-});
+    const seed = seedFrom({ project: 'my-shop', topics: { messages: { subscriptions } } });
+    const stack = await startStack({ portBase: 0, project: 'my-shop', seed });
+    t.after(async () => stack.close());
+    const { LOCAL_STACK_CONTROL: _control, ...addresses } = environmentOf(stack.addresses);
+    Object.assign(process.env, addresses);
+    await writeFile(join(there!.folder, 'sagas.ts'), '');
+
+    const files = process.env['TEST_AGREEMENT'] === 'full' ? generateFiles() : sampleOf(generateFiles());
+    const verdicts = await verdictsOf(files);
+    const counts = {
+      accepted: verdicts.filter(({ loader }) => loader.errors.length === 0).length,
+      warned: verdicts.filter(({ loader }) => loader.warnings.length > 0).length,
+      rejected: verdicts.filter(({ loader }) => loader.errors.length > 0).length,
+      throughScript: verdicts.filter(({ script }) => script !== undefined).length,
+    };
+    t.diagnostic(`${files.length} files: ${JSON.stringify(counts)}`);
+    const found = report(files, verdicts);
+    assert.equal(found.length, 0, `${found.length} disagreements:\n${found.join('\n')}`);
+    assert.ok(Math.min(...Object.values(counts)) > 0, JSON.stringify(counts));
+
+    await t.test('the comparison detects a validation rule that was removed from Terraform', async () => {
+      const model = join(there!.folder, 'modules/policy/rules/model.tf');
+      await writeFile(
+        model,
+        (await readFile(model, 'utf8')).replace(/^.*"select.deliverAt"\], when.*\n/m, ''),
+      );
+      const both = generateFiles()
+        .filter((text) => /"kind":"delay".*"delay":.*"deliverAt":/.test(text))
+        .slice(0, 1);
+      assert.match(
+        report(both, await verdictsOf(both)).join(),
+        /terraform accepts it, .*select\.deliverAt of one/,
+      );
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** Generates config files from the keys and the rules of the config model, so that a new key or rule joins the test. */
+/**
+ * Generates config files from the keys and rules of the config model, so that a new key or rule is tested
+ * automatically.
+ */
 import {
   conditionsOf,
   evaluate,
@@ -18,12 +21,15 @@ import {
 import { isDuration } from '../generate/model.ts';
 
 type Kind = FunctionKind | 'subscriber';
-/** Values by paths such as `debounce.wait`. */
+/** Setting values by path, such as `debounce.wait`. */
 type Settings = Readonly<Record<string, unknown>>;
 type Consumer = Readonly<{ kind: Kind; settings: Settings }>;
 
 const KINDS: readonly Kind[] = ['subscriber', ...FUNCTION_KINDS];
-/** The consumers behind a function. The script cannot deploy a subscriber, so it is tested with a pipeline. */
+/**
+ * The kinds of consumer that are tested downstream of a function. The deploy script cannot deploy a subscriber, so a
+ * pipeline is used too.
+ */
 const CHAIN_ENDS: readonly Kind[] = ['subscriber', 'pipeline'];
 const ERRORS = fileRules();
 const RULES = [...ERRORS, ...WARNINGS];
@@ -32,7 +38,7 @@ const KEYS = { subscriber: new Map(flatten(SUBSCRIBER_KEYS)), function: new Map(
 const keysOf = (kind: Kind): ReadonlyMap<string, Key> => KEYS[kind === 'subscriber' ? kind : 'function'];
 const parentOf = (path: string): string => path.replace(/\.?\w+$/, '');
 
-/** The keys that hold a value, except the topics and the other required keys of every consumer. */
+/** Returns the paths of all leaf keys, except required top-level keys such as the topics. */
 const pathsOf = (kind: Kind): string[] =>
   [...keysOf(kind)]
     .filter(([path, { keys, required }]) => keys === undefined && (path.includes('.') || !required))
@@ -43,7 +49,7 @@ const accepts = (kind: Kind, path: string): boolean =>
   (kind === 'subscriber' ||
     [path, parentOf(path)].every((each) => keysOf(kind).get(each)?.kinds?.includes(kind) ?? true));
 
-/** A valid value that switches the key on. */
+/** Returns a valid value that enables the key. */
 function sampleOf({ format = {}, default: standard }: Key): unknown {
   if (format.enum !== undefined) return format.enum.find((value) => value !== standard);
   if (format.type === 'boolean') return true;
@@ -66,13 +72,16 @@ function valuesOf(path: string, { format = {} }: Key): unknown[] {
   ];
 }
 
-/** A duration has at most nine digits, so a long one is written in days. */
+/**
+ * Returns the durations just below, at and just above a limit. Long durations use days, because a duration has at most
+ * nine digits.
+ */
 function around(milliseconds: number): string[] {
   const unit = milliseconds < millisecondsOf('365d') ? 's' : 'd';
   return [-1, 0, 1].map((step) => `${milliseconds / millisecondsOf(`1${unit}`) + step}${unit}`);
 }
 
-/** Sets a key, and the required keys beside it. A key that has other keys gets its first one. */
+/** Sets a key and its required sibling keys. For a key with nested keys, it sets the first nested key. */
 function set({ kind, settings }: Consumer, path: string, value?: unknown): Consumer {
   const keys = [...keysOf(kind)];
   const [leaf, key] = keys.find(([each]) => parentOf(each) === path) ?? [path, keysOf(kind).get(path)];
@@ -95,7 +104,7 @@ function nested(settings: Settings): Record<string, unknown> {
   return entry;
 }
 
-/** Adds the options that the others need, such as `once` for `select.dedupId`. */
+/** Adds the options that the consumer's settings depend on, such as `once` for `select.dedupId`. */
 function completed(consumer: Consumer): Consumer {
   const needs = ERRORS.filter(
     (rule) => evaluate([rule], { ...nested(consumer.settings), kind: consumer.kind }).length > 0,
@@ -108,7 +117,7 @@ function completed(consumer: Consumer): Consumer {
 
 const plain = (kind: Kind): Consumer => ({ kind, settings: {} });
 
-/** Writes a file in which each consumer reads the output of the one before it. */
+/** Returns a config file in which each consumer reads the previous consumer's output. */
 function toFile(chain: readonly Consumer[]): string {
   const sections = { functions: {}, subscribers: {} };
   for (const [index, { kind, settings }] of chain.entries()) {
@@ -121,7 +130,7 @@ function toFile(chain: readonly Consumer[]): string {
   return JSON.stringify({ project: 'my-shop', region: 'europe-west1', alerts: false, ...sections });
 }
 
-/** Each key on each kind, and each of its values on a subscriber and on one kind of function. */
+/** Yields each key for each consumer kind, and each of its values for a subscriber and for one function kind. */
 function* singles(): Generator<Consumer[]> {
   for (const kind of KINDS) {
     for (const path of pathsOf(kind)) {
@@ -133,7 +142,7 @@ function* singles(): Generator<Consumer[]> {
   }
 }
 
-/** The guarantees and policies that a kind accepts. A required key comes with its policy. */
+/** Returns the guarantee and policy keys that a kind accepts. Setting a policy also sets its required keys. */
 const optionsOf = (kind: Kind): string[] =>
   pathsOf(kind).filter((path) => accepts(kind, path) && parentOf(path) !== 'env' && path !== 'maxInstances');
 
@@ -146,7 +155,7 @@ function* pairs(): Generator<Consumer[]> {
   }
 }
 
-/** Each policy of each function in front of each guarantee and policy of a subscriber. */
+/** Yields function-to-subscriber chains that combine each function policy with each subscriber option. */
 function* chains(): Generator<Consumer[]> {
   const options = Object.keys(SUBSCRIBER_KEYS).filter((path) => path !== 'topic');
   for (const kind of FUNCTION_KINDS) {
@@ -159,7 +168,10 @@ function* chains(): Generator<Consumer[]> {
 
 type Chain = Readonly<{ upstream: Consumer; own: Consumer }>;
 
-/** Returns the chain with a condition made true, or with its values around the limit that it compares. */
+/**
+ * Returns variants of the chain that satisfy the condition. For a comparison, the variants have values around its
+ * limit.
+ */
 function satisfying(chain: Chain, condition: string): Chain[] {
   const assign = (each: Chain, path: string, value?: unknown): Chain => {
     const [side, key] = path.startsWith('upstream.')
@@ -178,7 +190,7 @@ function satisfying(chain: Chain, condition: string): Chain[] {
 const isAccepted = ({ kind, settings }: Consumer): boolean =>
   Object.keys(settings).every((path) => accepts(kind, path));
 
-/** For each kind that has the rule's keys: each way to break the rule, and each way to lift it. */
+/** Yields every way to violate the rule and every exception to it, for each kind that has the rule's keys. */
 function* casesOf({ keys, when, all = [], unless = [] }: Rule): Generator<Consumer[]> {
   const apply = (each: readonly Chain[], condition: string): Chain[] =>
     each.flatMap((one) => satisfying(one, condition));

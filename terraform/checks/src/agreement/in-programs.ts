@@ -1,4 +1,6 @@
-/** The verdicts of the loader, the deploy script and the running code. */
+/**
+ * Collects the errors and warnings that the loader, the deploy script and the running code report for a config file.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -21,10 +23,10 @@ import { SCRIPT } from '../gcloud-project/project.ts';
 import type { Verdict } from './verdict.ts';
 
 const SAGAS = fileURLToPath(new URL('../../../../examples/src/sagas/definitions.ts', import.meta.url));
-/** A deployment adds these to the derived variables. No message is delivered, so they are not used. */
+/** Placeholders for variables that a deployment adds. They are never used, because no message is delivered. */
 const WAKE = { WAKE_URL: 'https://127.0.0.1', WAKE_SERVICE_ACCOUNT: 'push@my-shop.iam.gserviceaccount.com' };
 
-/** `path` is where the file is written. Its folder must have the module sagas.ts. */
+/** Writes the file to `path` and loads it. The folder must contain the module sagas.ts. */
 export async function inLoader(text: string, path: string): Promise<Verdict> {
   writeFileSync(path, text);
   const withoutLine = (line: string): string => line.replace(/^.*?:\d+: (warning: )?/, '');
@@ -39,7 +41,10 @@ export async function inLoader(text: string, path: string): Promise<Verdict> {
   }
 }
 
-/** The other routes must also see the files that the loader rejects. */
+/**
+ * Builds a config without validation, because the script and the code must also be tested with files that the loader
+ * rejects.
+ */
 const unchecked = (text: string): Config => ({
   ...withDefaults(JSON.parse(text) as ConfigFile),
   path: 'pubsub-guarantees.yaml',
@@ -65,7 +70,8 @@ export async function inScript(text: string, env: NodeJS.ProcessEnv): Promise<Ve
     // On a saga, --outbox adds topics, which a config file cannot do.
     if (kind === 'saga' && 'OUTBOX' in variables) return undefined;
   }
-  // The first line follows the last check. Closing the pipe there saves the time of printing the commands.
+  // The script prints its first line after all checks have passed. Closing the pipe there saves the time of printing
+  // the commands.
   const command = ['-c', 'bash "$@" | head -n 1', 'bash', SCRIPT, '--dry-run', ...options];
   const { stdout, stderr } = await promisify(execFile)('bash', command, { env });
   const isAccepted = stdout.startsWith('# Dry run');

@@ -14,7 +14,7 @@ import type { Verdict } from './verdict.ts';
 
 const QUEUES = 'projects/my-shop/locations/europe-west1/queues';
 
-/** The outputs of the stack's other modules, which only create resources. */
+/** Fake outputs for the stack's other modules, which only create resources. */
 const NEIGHBORS = {
   project: [{ build_account: null, bucket: { name: 'sources' } }],
   store: { firestore: {} },
@@ -29,7 +29,7 @@ const NEIGHBORS = {
 };
 const NEIGHBOR = new RegExp(`module\\.(?=(${Object.keys(NEIGHBORS).join('|')})\\b)`, 'g');
 
-/** Returns one verdict for each YAML text. */
+/** Returns Terraform's errors and warnings for each YAML text. */
 export async function inTerraform(there: Terraform, texts: readonly string[]): Promise<readonly Verdict[]> {
   const root = join(there.folder, 'agreement');
   await copyChecks(join(there.folder, 'modules'), root, 'stack');

@@ -1,4 +1,4 @@
-/** A user's project folder in which tests run `deploy`, as a process of its own with no terminal and no login. */
+/** A temporary project folder in which tests run `deploy` as a child process, without a terminal or a login. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 
-/** Test options for the cases that CI has no time for. */
+/** Test options for the cases that are too slow for CI. */
 export const fullOnly = { skip: process.env['TEST_DEPLOY'] !== 'full' && 'runs with TEST_DEPLOY=full' };
 
 /** The doctor runs only with default credentials. Nothing reads this file, because the tests also set a token. */
@@ -14,7 +14,7 @@ export const WITH_DOCTOR = { GOOGLE_APPLICATION_CREDENTIALS: 'unused.json' };
 
 const DEPLOY = new URL('../../../../emulator/src/commands/deploy/index.ts', import.meta.url).href;
 
-/** The command line would pass the real doctor, which calls Google. This one prints the project that it was given. */
+/** Runs `deploy` with a fake doctor that only prints the project. The real doctor would call Google. */
 const PROGRAM = `
 import { readFileSync } from 'node:fs';
 import { runDeploy } from ${JSON.stringify(DEPLOY)};
@@ -36,7 +36,7 @@ type Options = Readonly<{
 
 export type UserProject = Readonly<{
   folder: string;
-  /** Writes the config file and runs `deploy`. `output` has both streams. */
+  /** Writes the config file and runs `deploy`. `output` contains standard output and standard error. */
   deploy(
     config: string,
     options: Options,
@@ -45,7 +45,7 @@ export type UserProject = Readonly<{
   close(): Promise<void>;
 }>;
 
-/** `programs` are scripts that replace the commands with their names. */
+/** `programs` maps command names to the scripts that replace them. */
 export async function userProject(
   environment: NodeJS.ProcessEnv,
   programs: Readonly<Record<string, string>> = {},

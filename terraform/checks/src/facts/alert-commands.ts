@@ -1,5 +1,6 @@
 /**
- * An alert as a command says it: by flags, or, for one on lines of the log or one in PromQL, as a whole policy.
+ * Reads an alert policy from a gcloud command. A threshold alert is given as flags, and a log or PromQL alert as a JSON
+ * policy.
  */
 import type { Fact } from './facts.ts';
 

@@ -1,11 +1,9 @@
-/**
- * What each command of `deploy/gcloud.sh` says, by the words that it begins with.
- */
+/** Converts each gcloud command of `deploy/gcloud.sh` to facts. The command's prefix selects the reader. */
 import { alertOf } from './alert-commands.ts';
 import { environmentText, type Fact } from './facts.ts';
 import { reachOfCommand, redisOf } from './redis.ts';
 
-/** What goes to App Engine by `app.yaml`: the dry run prints it before the command. */
+/** The settings from App Engine's `app.yaml`, which the dry run prints before the deploy command. */
 export type AppYaml = { service: string; variables: Record<string, string> };
 
 type CommandReader = Readonly<{
@@ -21,7 +19,7 @@ const grantOn =
     return [[`grant on ${on}: ${flag('role')} to ${flag('member')}`, { condition: expression }]];
   };
 
-/** As `--set-env-vars` takes them with a delimiter of one's own. */
+/** Parses a `--set-env-vars` value that uses `;` as a custom delimiter. */
 const variablesOf = (value: string): string =>
   environmentText(
     Object.fromEntries(
@@ -38,9 +36,10 @@ const field = (name: string, flag: (name: string) => string): string =>
 const displayNameOf = (json: string): string => (JSON.parse(json) as { displayName: string }).displayName;
 
 export const COMMANDS: readonly CommandReader[] = [
-  // The provider makes Pub/Sub's account with the first topic; its resource for it is in google-beta alone.
+  // Terraform needs no matching resource: Pub/Sub's service account is created with the first topic. The resource
+  // exists only in google-beta.
   { prefix: 'beta services identity create', read: () => [] },
-  // Cloud Run's resource in Terraform has this setting by default.
+  // Terraform's Cloud Run resource has this setting by default.
   { prefix: 'run services update-traffic', read: () => [] },
   {
     prefix: 'services enable',
@@ -73,7 +72,7 @@ export const COMMANDS: readonly CommandReader[] = [
   {
     prefix: 'firestore indexes fields update',
     read: (name, flag) => {
-      // gcloud makes them for the collection, and takes no scope.
+      // gcloud has no scope flag and always creates indexes with collection scope.
       return [
         [
           `index ${field(name, flag)}`,

@@ -1,23 +1,23 @@
 /**
- * What a deployment comes to, in words that do not depend on the way it is made: so a plan of Terraform's and the
- * commands of `deploy/gcloud.sh` can be laid side by side. One fact a thing: its name, and what is said of it.
+ * A tool-independent description of a deployment, so that a Terraform plan can be compared with the commands of
+ * `deploy/gcloud.sh`. A fact is one resource's name and settings.
  */
 import type { JsonObject } from '../module.ts';
 
 export type Fact = readonly [name: string, said: Readonly<Record<string, string>>];
 export type Facts = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
-/** Resources of one type, by their planned values. */
+/** Converts the planned values of one resource type to facts. */
 export type Reader = (values: JsonObject) => readonly Fact[];
 
 export const environmentText = (variables: Readonly<Record<string, string>>): string =>
   Object.entries(variables)
-    // The order of a description's fields means nothing; gcloud.test.ts compares what they say.
+    // The field order of this JSON value can differ, so gcloud.test.ts compares its content separately.
     .map(([name, value]) => (name === 'DESK_DESCRIPTION' ? name : `${name}=${value}`))
     .toSorted()
     .join(';');
 
-/** A line for each thing that only one of them has, or of which they say different things. */
+/** Returns one line for each resource that only one side has, and for each setting that differs. */
 export function differences(plan: Facts, commands: Facts): readonly string[] {
   const names = [...new Set([...plan.keys(), ...commands.keys()])].toSorted();
   return names.flatMap((name) => {

@@ -1,13 +1,11 @@
-/**
- * The same facts, read out of what `deploy/gcloud.sh --dry-run` prints.
- */
+/** Extracts deployment facts from the output of `deploy/gcloud.sh --dry-run`. */
 import { PROJECT_NUMBER } from '../google/projects.ts';
 import { type AppYaml, COMMANDS } from './command-readers.ts';
 import type { Fact, Facts } from './facts.ts';
 
 type Command = Readonly<{ words: readonly string[]; flags: Readonly<Record<string, string>> }>;
 
-/** Throws for a command that is not known here: it would be compared with nothing. */
+/** Throws for an unknown command, so that no command escapes the comparison. */
 export function factsOfDryRun(output: string): Facts {
   const facts: Fact[] = [];
   const app: AppYaml = { service: '', variables: {} };
@@ -22,7 +20,7 @@ export function factsOfDryRun(output: string): Facts {
   return new Map(facts);
 }
 
-/** What only a project knows, as the stand-in answers it. */
+/** Replaces the dry run's placeholders with the project number and URLs that the fake APIs return. */
 const known = (output: string): string => {
   const region = /--region=([\w-]+)/.exec(output)?.[1] ?? '';
   return output
@@ -33,7 +31,7 @@ const known = (output: string): string => {
     );
 };
 
-/** A line that `printf %q` wrote. */
+/** Parses a command line that was quoted with `printf %q`. */
 function commandOf(line: string): Command {
   const all = [...line.matchAll(/(?:\\.|'[^']*'|[^\s\\'])+/g)].map(([word]) =>
     word.replaceAll(
@@ -47,7 +45,7 @@ function commandOf(line: string): Command {
       const [name = '', ...value] = word.slice(2).split('=');
       return [name, value.join('=')] as const;
     });
-  // A flag that is given twice has both values.
+  // The values of a repeated flag are joined with a space.
   const joined: Record<string, string> = {};
   for (const [name, value] of flags) joined[name] = name in joined ? `${joined[name]} ${value}` : value;
   return { words: all.filter((word) => !word.startsWith('--')), flags: joined };

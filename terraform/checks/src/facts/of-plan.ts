@@ -1,26 +1,24 @@
-/**
- * The facts of a plan. A planned resource of a type without a reader is an error: it would be compared with nothing.
- */
+/** Extracts deployment facts from a Terraform plan. */
 import { type JsonObject, listOf } from '../module.ts';
 import type { Planned } from '../plans.ts';
 import type { Fact, Facts, Reader } from './facts.ts';
 import { SERVICES } from './of-planned-services.ts';
 import { at, indexesOf, last, text, texts } from './values.ts';
 
-/** What only one way needs, and why the other does without. */
+/** Resource types that have no counterpart in `deploy/gcloud.sh`. */
 const NOT_COMPARED = new Set([
-  // Nothing outside of Terraform.
+  // Exists only in the Terraform state.
   'terraform_data',
-  // gcloud uploads sources to a bucket of its own.
+  // gcloud uploads sources to its own bucket.
   'google_storage_bucket',
   'google_storage_bucket_object',
-  // Once in the life of a project, and not by a script: docs/deploy.md has the command.
+  // The app is created once per project, by hand. docs/deploy.md has the command.
   'google_app_engine_application',
   // Part of `gcloud app deploy --promote`.
   'google_app_engine_service_split_traffic',
 ]);
 
-/** Throws for a resource of a type that is not known here: it would be compared with nothing. */
+/** Throws for an unknown resource type, so that no resource escapes the comparison. */
 export function factsOfPlan(resources: readonly Planned[]): Facts {
   return new Map(resources.filter(({ type }) => !NOT_COMPARED.has(type)).flatMap(factOf));
 }
@@ -58,7 +56,7 @@ const THINGS: Readonly<Record<string, Reader>> = {
     ],
   ],
   google_project_iam_member: (values) => grant('project', values),
-  // Only App Engine's staging bucket is common to both ways of deploying.
+  // App Engine's staging bucket is the only bucket that both Terraform and the script use.
   google_storage_bucket_iam_member: (values) =>
     text(values['bucket']).startsWith('staging.')
       ? grant(`bucket gs://${text(values['bucket'])}`, values)

@@ -1,6 +1,4 @@
-/**
- * The facts of what runs: functions, the republisher, jobs, alerts and the dashboard.
- */
+/** Extracts facts from the planned functions, republisher, scheduler jobs, alerts and dashboard. */
 import { type JsonObject, listOf, objectOf, textOf } from '../module.ts';
 import { environmentText, type Reader } from './facts.ts';
 import { PLANNED_REDIS, reachOfPlan } from './redis.ts';

@@ -1,5 +1,6 @@
 /**
- * The facts of Redis as a store: the instance, its secrets, and how a function reaches them; of a plan and of commands.
+ * Extracts Redis facts from a Terraform plan and from gcloud commands: the instance, its secrets and a function's
+ * access to them.
  */
 import { type JsonObject, objectOf } from '../module.ts';
 import type { Fact, Reader } from './facts.ts';
@@ -45,7 +46,7 @@ export const redisOf = (name: string, flag: Flag): readonly Fact[] => [
   ],
 ];
 
-/** What of it a planned function has: variables and files out of secrets, and the network that it goes out by. */
+/** Describes a planned function's access to Redis: its secret variables, secret files and egress network. */
 export function reachOfPlan(service: JsonObject): string {
   const variable = objectOf(at(service, 'secret_environment_variables'));
   const file = objectOf(at(service, 'secret_volumes'));

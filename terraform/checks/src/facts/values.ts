@@ -1,5 +1,5 @@
 /**
- * Reading planned values: texts, last parts of names, and what stands in the first of nested blocks.
+ * Helpers that read values from a Terraform plan: strings, the last segment of a resource name, and nested attributes.
  */
 import { type Json, listOf, objectOf, textOf } from '../module.ts';
 
@@ -12,13 +12,13 @@ export function at(value: Json | undefined, ...path: readonly string[]): Json | 
   const [name, ...rest] = path;
   if (name === undefined) return value;
   const inner = objectOf(value)[name];
-  // A list of one block stands for the block.
+  // Terraform represents a nested block as a list, so use its first element.
   return at(Array.isArray(inner) && typeof inner[0] === 'object' ? (inner[0] as Json) : inner, ...rest);
 }
 
 export const texts = (...values: readonly (Json | undefined)[]): string => values.map(text).join('-');
 
-/** Of a planned field of Firestore. */
+/** Returns the indexes of a planned Firestore field. */
 export const indexesOf = (field: Json): readonly Readonly<{ order: string; queryScope: string }>[] =>
   listOf(objectOf(at(field, 'index_config'))['indexes']).map((index) => ({
     order: text(at(index, 'order')),

@@ -1,13 +1,13 @@
-/** The deployment that is broken off, and where. */
+/** The deployment that the interruption tests use, and the commands at which they interrupt it. */
 import assert from 'node:assert/strict';
 
 export const EVERYTHING =
   '--redis net:sub --function orders-once:dedup:orders:orders-unique --function pay:pipeline:payments:payments-ready --outbox pay:orders --outbox-trigger pay --desk --enable-services --app-engine-service later'.split(
     ' ',
   );
-/** What `gcloud app create` leaves: its API and the app. */
+/** The project state after `gcloud app create`: the App Engine API and the app. */
 export const WITH_APP = ['api appengine', 'app'];
-/** A project whose APIs have been enabled for long. */
+/** A project in which all APIs are enabled and ready. */
 export const WITH_APIS = [
   ...WITH_APP,
   ...'artifactregistry cloudbuild cloudfunctions cloudresourcemanager cloudscheduler cloudtasks eventarc eventarcpublishing firestore iam logging monitoring pubsub redis run secretmanager storage'
@@ -15,15 +15,16 @@ export const WITH_APIS = [
     .map((api) => `api ${api}`),
 ];
 
-/** A command without what it is about: `pubsub topics add-iam-policy-binding`. */
+/** Returns a command without its arguments, for example `pubsub topics add-iam-policy-binding`. */
 const verbOf = (command: string): string => command.replace(/ (--|[\w.@*-]+ --).*/, '');
 
-/** Of the kinds, where the search is not deep: a handful that are far apart. */
+/** Outside deep mode, only every sixth kind of command is tested. */
 const EVERY_SO_MANY = 6;
 
 /**
- * The first command of each kind, with its number from 1, or some of them where the search is not deep; with TEST_EVERY=1
- * each command, which takes minutes. What another of the same kind leaves behind differs in names alone.
+ * Returns the first command of each kind, with its 1-based position. Commands of one kind leave states that differ only
+ * in names, so one per kind is enough. Without `isDeep`, it returns a sample. With TEST_EVERY=1, it returns every
+ * command, which takes minutes to test.
  */
 export function kindsOf(
   commands: readonly string[],

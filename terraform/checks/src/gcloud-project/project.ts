@@ -18,24 +18,27 @@ export type Ran = Readonly<{
   err: string;
   /** The commands that change something, in order. */
   changes: readonly string[];
-  /** Every command, reads too, quoted for a shell. */
+  /** Every command, including reads, quoted for a shell. */
   calls: readonly string[];
-  /** The folder of the project, as the run left it. */
+  /** The folder that holds the project's state after the run. */
   state: string;
 }>;
 
-/** As the header of gcloud.bash explains them. */
+/** The faults that the fake gcloud injects. The header of gcloud.bash explains each. */
 export type Faults = Readonly<
   Partial<Record<'ASKED' | 'ANSWER' | 'REFUSAL' | 'LACKING' | 'TIMES' | 'REAL', string>>
 >;
 
 export type Projects = Readonly<{
-  /** `state`: the project to start from; absent, a new one. `failAt`: the change that is refused. */
+  /**
+   * Runs the script on a copy of the project `state`, or on an empty project. `failAt` is the number of the change that
+   * fails.
+   */
   run(
     args: readonly string[],
     options?: Readonly<{ state?: string; failAt?: number; faults?: Faults; environment?: NodeJS.ProcessEnv }>,
   ): Promise<Ran>;
-  /** A project with these files. */
+  /** Creates a project with these resource files, and returns its folder. */
   project(files: readonly string[]): Promise<string>;
   /** The folder that the script gets as `--packages`. */
   packages: string;
@@ -43,7 +46,7 @@ export type Projects = Readonly<{
 }>;
 
 export async function projects(): Promise<Projects> {
-  // Nothing may break at a space.
+  // The path contains a space, to check that the script quotes paths.
   const folder = await mkdtemp(join(tmpdir(), 'gcloud project '));
   const packages = join(folder, 'my build');
   for (const name of ['functions', 'republisher']) {
@@ -110,9 +113,9 @@ export async function addVersion(
 
 const linesOf = (file: string): readonly string[] => readFileSync(file, 'utf8').split('\n').slice(0, -1);
 
-/** What a project has: each thing, and its flags in the order of their names. */
+/** Returns each resource in a project, with its flags sorted. */
 export async function contents(state: string): Promise<Readonly<Record<string, string>>> {
-  // Not for how long an API goes on refusing.
+  // The `api` files only record how long an API keeps rejecting calls, so they are omitted.
   const names = (await readdir(state)).filter((name) => !name.startsWith('api ')).toSorted();
   return Object.fromEntries(
     names.map((name) => [name, readFileSync(join(state, name), 'utf8').split('\n').toSorted().join('\n')]),
