@@ -1,5 +1,6 @@
 /**
- * The files that docs/architecture.md names are there, and the walk of an in-order delivery stays a short one.
+ * Checks that the files named in docs/architecture.md exist, and that its walkthrough of an in-order delivery stays
+ * short.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -9,10 +10,10 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** Where a name without its whole path is allowed. */
+/** The folders against which a partial path is resolved. */
 const FOLDERS = ['', 'shared/src', 'shared/src/order', 'docs'];
 
-test('every file that the map of the architecture names is there', async () => {
+test('every file named in docs/architecture.md exists', async () => {
   const page = await readFile(join(ROOT, 'docs/architecture.md'), 'utf8');
   const names = [...page.matchAll(/`([\w./-]+\.ts)`/g)].map(([, name = '']) => name);
   assert.ok(names.length > 40);
@@ -22,7 +23,7 @@ test('every file that the map of the architecture names is there', async () => {
   );
 });
 
-test('the walk of an in-order delivery is at most twelve stops in five files', async () => {
+test('the documented path of an in-order delivery has at most twelve steps in five files', async () => {
   const page = await readFile(join(ROOT, 'docs/architecture.md'), 'utf8');
   const [, walk = ''] = page.split('## The walk of an in-order delivery');
   const stops = [...walk.matchAll(/^\| (\d+) \| `([\w-]+\.ts)`(?: `(\w+)`)?/gm)];

@@ -19,7 +19,7 @@ async function bodyOf(schema: BodySchema<unknown>, json: string): Promise<unknow
   return seen;
 }
 
-test('a 64-bit integer is exact, ignored or rejected as the schema says', async () => {
+test('a 64-bit integer is kept exact, ignored or rejected, depending on the schema', async () => {
   const json = '{"id":9007199254740993,"count":2}';
   assert.deepEqual(await bodyOf(z.object({ id: z.bigint() }), json), { id: 9007199254740993n });
   assert.deepEqual(await bodyOf(z.object({ count: z.number() }), json), { count: 2 });
@@ -36,7 +36,7 @@ test('deeply nested data is rejected before it reaches the schema', async () => 
   });
 });
 
-test('an integer that a number prints correctly reaches each field in the type that it accepts', async () => {
+test('a large integer that round-trips as a number is passed as the type that each field accepts', async () => {
   const digits = '820982911946154500';
   const fields = [
     [z.coerce.bigint(), BigInt(digits)],
@@ -74,7 +74,7 @@ test('withBody rounds only the integers for which the schema needs a number', as
   });
 });
 
-test('a parsed body is encoded with the same digits', () => {
+test('parsing and re-encoding a body preserves the digits of large integers', () => {
   const json = '{"ids":[9007199254740993,820982911946154500,-18446744073709551615]}';
   assert.equal(jsonOf('body', parseBody(Buffer.from(json))), json);
 });

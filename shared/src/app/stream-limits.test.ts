@@ -8,7 +8,7 @@ import { aContext, aMessage } from '../fixtures/deliveries.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { streamLimits } from './stream-limits.ts';
 
-/** One slot and a timeout of two seconds. Each message has a context of 60 seconds, as in a sweep. */
+/** Creates limits with one slot and a two-second timeout. Each message gets a 60-second context, as in a sweep. */
 function setUp(handle: Handler) {
   const clock = virtualClock();
   const limits = streamLimits(clock, 1, 2_000);
@@ -43,7 +43,7 @@ test('a held message is aborted after handlerTimeout and uses no attempt', async
   assert.equal(clock.monotonic(), 2_000);
 });
 
-test('a waiting message does not start after its abort or after stop', async () => {
+test('a message that waits for a slot does not start after an abort or stop()', async () => {
   const { clock, limits, starts, run } = setUp(async () => (await sleep(clock, 1_000), ack()));
   const lease = new AbortController();
   const outcomes = Promise.all([run('a'), run('b', { signal: lease.signal }), run('c')]);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
 import { pauseAfter, retryMomentary } from './backoff.ts';
 
-test('a pause doubles with each failure, up to the longest, however many there are', () => {
+test('the backoff doubles with each failure, up to maxMs', () => {
   const growth = { minMs: 100, maxMs: 1_000 };
   assert.deepEqual(
     [0, 1, 2, 3, 4, 5, 1e9].map((failures) => pauseAfter(failures, growth)),
@@ -12,7 +12,7 @@ test('a pause doubles with each failure, up to the longest, however many there a
   assert.equal(pauseAfter(1e9, { minMs: 0, maxMs: 1_000 }), 0);
 });
 
-test('what fails for the moment is called again until the time is over, anything else once', async () => {
+test('a transient failure is retried until the deadline, and a permanent failure is not retried', async () => {
   const clock = virtualClock();
   const began = clock.monotonic();
   const times: number[] = [];
@@ -27,7 +27,7 @@ test('what fails for the moment is called again until the time is over, anything
   await assert.rejects(clock.until(retryMomentary(clock, permanent, failing)), /failure 5/);
 });
 
-test('a caller that is gone is not tried for again', async () => {
+test('a failed call is not retried after the signal is aborted', async () => {
   const clock = virtualClock();
   const gone = new AbortController();
   let calls = 0;

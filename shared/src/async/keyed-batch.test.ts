@@ -4,7 +4,7 @@ import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
 import { keyedBatch } from './keyed-batch.ts';
 
-test('what is asked for during a run goes together into the next, and other keys do not wait', async () => {
+test('keyedBatch groups items that arrive during a run, and runs other keys independently', async () => {
   const clock = virtualClock();
   const runs: string[] = [];
   const ask = keyedBatch<number, number>({
@@ -20,7 +20,7 @@ test('what is asked for during a run goes together into the next, and other keys
   assert.equal(await clock.until(ask('a', 5)), 10);
 });
 
-test('a run that fails fails its own items alone', async () => {
+test('a failed run rejects only its own items', async () => {
   const clock = virtualClock();
   const ask = keyedBatch<number, string>({
     async run(_key, items) {
@@ -33,7 +33,7 @@ test('a run that fails fails its own items alone', async () => {
   assert.deepEqual([first.status, second.status], ['rejected', 'fulfilled']);
 });
 
-test('a run takes no more items than fit', async () => {
+test('a run takes no more items than the fitting option allows', async () => {
   const clock = virtualClock();
   const sizes: number[] = [];
   const ask = keyedBatch<number, true>({
@@ -48,7 +48,7 @@ test('a run takes no more items than fit', async () => {
   assert.deepEqual(sizes, [1, 2, 2, 1]);
 });
 
-test('an answer that takes long does not keep the next run', async () => {
+test('a result that is still pending does not delay the next run', async () => {
   const clock = virtualClock();
   const begun: number[] = [];
   const ask = keyedBatch<number, number>({
@@ -62,7 +62,7 @@ test('an answer that takes long does not keep the next run', async () => {
   assert.equal(begun[0], begun[1]);
 });
 
-test('a run answers early what it has served, also of what waits behind it', async () => {
+test('a run can resolve its own and queued items before it ends', async () => {
   const clock = virtualClock();
   const runs: (readonly number[])[] = [];
   const ask = keyedBatch<number, 'served'>({

@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { onAbort } from './on-abort.ts';
 
-test('callbacks share one listener, which calls those that are not cancelled and goes with the last', () => {
+test('onAbort shares one listener per signal and calls only callbacks that were not cancelled', () => {
   const controller = new AbortController();
   const called: number[] = [];
   onAbort(controller.signal, () => called.push(0))();

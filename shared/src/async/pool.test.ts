@@ -4,7 +4,7 @@ import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
 import { forEachAtMost } from './pool.ts';
 
-test('it runs as many at once as the limit says, in their order', async () => {
+test('forEachAtMost starts items in order and respects the concurrency limit', async () => {
   const clock = virtualClock();
   let [active, most] = [0, 0];
   const begun: number[] = [];
@@ -20,7 +20,7 @@ test('it runs as many at once as the limit says, in their order', async () => {
   assert.deepEqual([begun, most], [[0, 1, 2, 3, 4, 5, 6], 3]);
 });
 
-test('after the first failure nothing else begins, and the call rejects once what runs has settled', async () => {
+test('after a failure, forEachAtMost starts no more items and waits for the running items', async () => {
   const clock = virtualClock();
   const begun: number[] = [];
   let settled = 0;
@@ -34,7 +34,7 @@ test('after the first failure nothing else begins, and the call rejects once wha
   assert.deepEqual([begun, settled], [[0, 1], 2]);
 });
 
-test('items that fail to come are a failure too', async () => {
+test('forEachAtMost rejects if the iterator throws', async () => {
   async function* items(): AsyncGenerator<number> {
     yield 1;
     throw new Error('no page');
@@ -47,7 +47,7 @@ test('items that fail to come are a failure too', async () => {
   assert.deepEqual(done, [1]);
 });
 
-test('once it is over nothing else is begun, and that is no failure', async () => {
+test('forEachAtMost stops without an error when its stop condition becomes true', async () => {
   const done: number[] = [];
   await forEachAtMost(
     1,

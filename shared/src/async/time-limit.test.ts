@@ -4,7 +4,7 @@ import { sleep } from '../core/clock.ts';
 import { virtualClock } from '../testing/index.ts';
 import { budget, inTime, unlessAborted, withSignal } from './time-limit.ts';
 
-test('work under a signal that is aborted already is not begun', async () => {
+test('unlessAborted does not start the work if the signal is already aborted', async () => {
   const over = new AbortController();
   over.abort(new Error('lease lost'));
   let runs = 0;
@@ -16,7 +16,7 @@ test('work under a signal that is aborted already is not begun', async () => {
   assert.equal(runs, 0);
 });
 
-test('work ends with the signal, and otherwise as it ends', async () => {
+test("unlessAborted returns the work's result, or rejects when the signal aborts", async () => {
   const over = new AbortController();
   assert.equal(await unlessAborted(over.signal, async () => 'done'), 'done');
   const never = unlessAborted(over.signal, () => new Promise(() => {}));
@@ -24,7 +24,7 @@ test('work ends with the signal, and otherwise as it ends', async () => {
   await assert.rejects(never, /lease lost/);
 });
 
-test('a budget is one for all its calls: what comes when it is used up is not begun', async () => {
+test('calls share one time budget, and no call starts after it is used up', async () => {
   const clock = virtualClock();
   const within = budget(clock, 100, () => new Error('too slow'));
   await clock.until(within(() => sleep(clock, 60)));
@@ -37,7 +37,7 @@ test('a budget is one for all its calls: what comes when it is used up is not be
   assert.equal(calls, 0);
 });
 
-test('a limited signal is aborted in time, and what works under it is waited for', async () => {
+test('withSignal aborts its signal at the timeout and waits for the work to finish', async () => {
   const clock = virtualClock();
   const work = withSignal(clock, 50, new AbortController().signal, async (limited) => {
     await sleep(clock, 200, limited);
@@ -46,7 +46,7 @@ test('a limited signal is aborted in time, and what works under it is waited for
   assert.deepEqual(await clock.until(work), [true, clock.monotonic()]);
 });
 
-test('what is not there in time is undefined', async () => {
+test('inTime resolves with undefined after a timeout or an abort', async () => {
   const clock = virtualClock();
   const { signal } = new AbortController();
   const answer = (afterMs: number) => sleep(clock, afterMs).then(() => 'answer');

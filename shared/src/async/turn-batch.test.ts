@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turnBatch } from './turn-batch.ts';
 
-test('what is asked for in one turn is sent together, and each gets its own answer', async () => {
+test('items added in one event-loop tick are sent together, and each gets its own result', async () => {
   const sent: (readonly number[])[] = [];
   const ask = turnBatch<number, number>(setImmediate, (asked) => {
     sent.push(asked.map(({ item }) => item));
@@ -21,7 +21,7 @@ test('what is asked for in one turn is sent together, and each gets its own answ
   assert.deepEqual(sent, [[1, 2, 3], [4]]);
 });
 
-test('what the sender throws is the answer to the whole turn', async () => {
+test('if send throws, every item of the batch is rejected', async () => {
   const ask = turnBatch<number, number>(setImmediate, () => {
     throw new Error('closed');
   });

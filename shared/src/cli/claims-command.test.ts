@@ -1,4 +1,4 @@
-/** Command lines of `claims`: what they mean, and what is wrong with one. */
+/** Tests how the `claims` command lines are parsed and rejected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readCommandLine } from '../fixtures/command-line.ts';
@@ -9,7 +9,7 @@ const URL_OF = 'postgresql://app:secret@db:5432/shop';
 const read = (args: readonly string[], from: Readonly<Record<string, string>> = { DATABASE_URL: URL_OF }) =>
   readCommandLine<{ url?: string; grants?: string[] }>(['claims', ...args], from);
 
-test('each command of claims is read with its options', () => {
+test('claims tidy and claims migrate parse their options', () => {
   const own = { url: URL_OF, schema: 'claims', json: false };
   assert.deepEqual(read(['tidy']), own);
   assert.deepEqual(read(['migrate', '--json', '--schema', 'once']), {
@@ -26,7 +26,7 @@ test('each command of claims is read with its options', () => {
   assert.equal(read(['tidy'], { PGHOST: 'db' }).url, undefined, 'the variables of libpq are enough');
 });
 
-test('what is wrong with a command of claims is said in one line, without the password', () => {
+test('an invalid claims command line gets a specific error that omits the password', () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /^Missing command\. Commands: migrate, tidy\.$/],
     [['work'], /^Unknown command "claims work"/],

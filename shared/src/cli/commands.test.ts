@@ -33,7 +33,7 @@ test('the top-level help fits on one screen and lists every group', () => {
   assert.equal(parse('-h'), help);
 });
 
-test('every help is at most 100 columns wide and has an example that parses', () => {
+test('every help page is at most 100 columns wide and has an example that parses', () => {
   const groups = listed.map(({ name }) => name.split(' ').slice(0, -1).join(' '));
   for (const name of new Set([...groups, ...listed.map((entry) => entry.name)])) {
     const help = helpOf(name);
@@ -58,13 +58,13 @@ test('options can come before the command, and take a value after "="', () => {
   assert.deepEqual(read('streams --consumer=list list --json'), expected);
 });
 
-test('options that a release accepted and ignored still parse, but are not in the help', () => {
+test('ignored options from earlier releases still parse, but are hidden from the help', () => {
   assert.doesNotThrow(() => parse('streams resume k --consumer c --source s --page-size 0'));
   assert.doesNotThrow(() => parse('cost --rate 1 --project p'));
   assert.doesNotMatch(helpOf('cost'), /--project/);
 });
 
-test('a mistake gets a plain message, with a suggestion if a name is close', () => {
+test('an invalid command line gets a plain error, with a suggestion for a misspelled name', () => {
   for (const [line, message] of [
     ['upgrade --dryrun', 'Unknown option "--dryrun". Did you mean "--dry-run"? See "upgrade --help".'],
     ['desk audit --acter a', 'Unknown option "--acter". Did you mean "--actor"? See "desk audit --help".'],
@@ -81,7 +81,7 @@ test('a mistake gets a plain message, with a suggestion if a name is close', () 
     assert.throws(() => parse(line), { name: 'CommandLineError', message }, line);
 });
 
-test('PUBSUB_GUARANTEES supplies the database and prefix of its project, unless something else does', () => {
+test('PUBSUB_GUARANTEES supplies the default database and prefix for its own project', () => {
   const firestore = { database: 'declared', prefix: 'own' };
   const PUBSUB_GUARANTEES = JSON.stringify({ version: 1, project: 'shop', firestore, subscribers: {} });
   const locate = (line: string, variables = {}): string => {

@@ -21,7 +21,7 @@ const dollars = (question: Partial<CostQuestion>, what: RegExp): string => {
   return (line?.dollars ?? Number.NaN).toFixed(2);
 };
 
-test('each line is what the documents say of a million messages', () => {
+test('the cost of a million messages matches docs/costs.md', () => {
   const page = readFileSync(new URL('../../../docs/costs.md', import.meta.url), 'utf8');
   const documented = (row: string): string =>
     new RegExp(`^\\| ${row} \\|[^|]*\\| \\$([\\d.]+)`, 'm').exec(page)?.[1] ?? 'no row';
@@ -42,19 +42,19 @@ test('each line is what the documents say of a million messages', () => {
   assert.equal(dollars({ region: 'nam5', order: true }, /^in order/), '3.60');
 });
 
-test('a delayed message of a pipeline passes twice, and its log lines are counted', () => {
+test('the estimate counts a delayed pipeline message twice in Pub/Sub and includes request logs', () => {
   const once = dollars({ later: 'queue', once: 'firestore' }, /^Pub/);
   assert.equal(once, (2 * Number((((4e9 / 2 ** 40) * 40) / 2).toFixed(4))).toFixed(2));
   assert.equal(dollars({}, /request logs/), '0.56');
 });
 
-test('what has no list price is an amount and no sum', () => {
+test('an item without a list price is shown as not priced and excluded from the total', () => {
   const { lines, object } = answerCost({ ...MILLION, once: 'redis' });
   assert.match(lines.join('\n'), /Deduplication in Redis, memory for 8 days +0\.0 GiB +not priced/);
   assert.ok(Number(Reflect.get(object, 'total')) < 1);
 });
 
-test('a line is read, and refused by the name of what is wrong', () => {
+test('the cost command parses its options and names an invalid option', () => {
   const line = readCommandLine(
     ['cost', '--rate', '500', '--size', '2.5mb', '--later', 'ledger', '--order'],
     {},

@@ -1,4 +1,4 @@
-/** Command lines of `jobs`: what they mean, and what is wrong with one. */
+/** Tests how the `jobs` command lines are parsed and rejected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readCommandLine } from '../fixtures/command-line.ts';
@@ -11,7 +11,7 @@ const environment = { DATABASE_URL: URL_OF };
 const read = (args: readonly string[], from: Readonly<Record<string, string>> = environment) =>
   readCommandLine<{ url?: string; command: JobsCommand }>(['jobs', ...args], from);
 
-test('each command of jobs is read with its options', () => {
+test('each jobs command parses its options', () => {
   const commands: readonly (readonly [readonly string[], JobsCommand])[] = [
     [['list'], { kind: 'list', query: { pageSize: 100 } }],
     [
@@ -52,7 +52,7 @@ test('each command of jobs is read with its options', () => {
   for (const [args, command] of commands) assert.deepEqual(read(args).command, command, args.join(' '));
 });
 
-test('where Postgres is comes from the option, then DATABASE_URL, then the variables of libpq', () => {
+test("jobs commands locate Postgres by --url, then DATABASE_URL, then libpq's variables", () => {
   assert.deepEqual(read(['tidy', '--json', '--schema', 'work']), {
     command: { kind: 'tidy' },
     url: URL_OF,
@@ -63,7 +63,7 @@ test('where Postgres is comes from the option, then DATABASE_URL, then the varia
   assert.equal(read(['tidy'], { PGHOST: 'db' }).url, undefined);
 });
 
-test('a wrong command line of jobs names what is wrong and what is accepted, and never a password', () => {
+test('an invalid jobs command line gets a specific error that omits the password', () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /Commands: list, show, cancel, dead, relaunch, discard, health, tidy, migrate, work\.$/],
     [['list', 'x'], /Expected: jobs list\. See/],

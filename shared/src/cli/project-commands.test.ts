@@ -30,7 +30,7 @@ test('dev leaves everything after "--" to the program', () => {
 
 type Deploy = Readonly<{ doctor: (descriptionFile: string) => Promise<number> }>;
 
-test("the doctor of deploy drops the shell's emulators before it reads the description", async (t) => {
+test('the post-deploy doctor unsets *_EMULATOR_HOST before it reads guarantees.json', async (t) => {
   process.env['FIRESTORE_EMULATOR_HOST'] = 'emulator.invalid:1';
   const { doctor } = readCommandLine<Deploy>(['deploy'], {});
   await assert.rejects(doctor(join(createFolder(t), 'guarantees.json')), /cannot be read/);
@@ -46,7 +46,7 @@ test('init writes only the files that are missing', (t) => {
   assert.equal(readFileSync(join(folder, 'pubsub-guarantees.yaml'), 'utf8'), 'mine');
 });
 
-test('init does not write through a link', (t) => {
+test('init does not write through a symlink', (t) => {
   const folder = createFolder(t);
   symlinkSync('elsewhere', join(folder, 'subscriber.mts'));
   assert.match(runInit(folder).lines[1]!, /^Kept subscriber/);
@@ -82,7 +82,7 @@ test('the emulator package is found among the dependencies, and an unrelated "em
   assert.equal(find(folder), join(folder, INSTALLED));
 });
 
-test('a missing or mismatched emulator package gets the command that installs the right one', (t) => {
+test('the error for a missing or mismatched emulator package includes the install command', (t) => {
   for (const [files, problem] of [
     [{}, 'is not installed'],
     [emulatorAt(INSTALLED, '1.1.0'), 'is at version 1.1.0, but the library is at 1.2.0'],

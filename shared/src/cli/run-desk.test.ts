@@ -18,7 +18,7 @@ async function run({ desk, clock }: DeskWorld, words: string) {
   return { exitCode, printed };
 }
 
-test('a change prints its plan and ends with 3; the command that it prints applies the plan', async () => {
+test('a bulk change prints its plan and an apply command, and exits with code 3', async () => {
   const world = deskWorld();
   for (let index = 0; index < 20; index += 1) await world.publish('dead', String(index));
   const { exitCode, printed } = await run(world, 'dead-letters relaunch --consumer shop --rate 1');
@@ -27,14 +27,14 @@ test('a change prints its plan and ends with 3; the command that it prints appli
   assert.deepEqual([applied.exitCode, world.effects.length], [0, 20]);
 });
 
-test('with --yes a plan whose canary fails ends with 1', async () => {
+test('with --yes, a plan whose canary fails exits with code 1', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'a');
   assert.equal((await run(world, 'dead-letters relaunch --consumer shop --yes --reason try')).exitCode, 1);
 });
 
-test('no control character of a dead letter reaches the terminal', async () => {
+test('control characters in a dead letter are escaped before they reach the terminal', async () => {
   const world = deskWorld();
   const hostile = '\u001b[2J\u009b2J\u202e\r';
   await world.publish('dead', hostile, { [hostile]: hostile, dedupId: hostile, deadLetterReason: hostile });
@@ -46,21 +46,21 @@ test('no control character of a dead letter reaches the terminal', async () => {
   }
 });
 
-test('a printed command quotes a hostile key, and keeps it from reading as an option', () => {
+test('a printed command quotes a hostile key so that it is not parsed as an option', () => {
   assert.equal(
     commandOf({ action: 'streams skip', input: { keys: "--yes '$(id)", consumer: 'fifo' } }),
     `npx pubsub-guarantees desk streams skip --consumer=fifo -- '--yes '\\''$(id)'`,
   );
 });
 
-test('refuses a wrong command line before any store is asked', () => {
+test('an invalid desk command line is rejected before any store is read', () => {
   assert.throws(() => read('plans', 'aply'), /Did you mean "apply"\? Commands: apply, list, pause/);
   assert.throws(() => read('dead-letters', 'discard', '--consumer', 'a', '--group', ''), /group is empty/);
   assert.throws(() => read('dead-letters', 'discard', 'id', '--yes'), /Missing --reason/);
   assert.throws(() => read('dead-letters', 'relaunch', '--rate', '501'), /rate is 501\. Expected: .* to 500/);
 });
 
-test('the printed commands lead from an empty draft through an edit to the relaunch', async () => {
+test('after an empty relaunch draft, the printed commands edit and relaunch the dead letter', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { delay: 'soon' });
   const { printed } = await run(world, 'dead-letters relaunch --consumer shop');
@@ -70,7 +70,7 @@ test('the printed commands lead from an empty draft through an edit to the relau
   assert.deepEqual(world.effects, ['a']);
 });
 
-test('a gap comes with the commands that fill it from a file or skip it', async () => {
+test('for a stream with a gap, desk prints the commands to fill or skip it', async () => {
   const world = deskWorld();
   await world.publish('shop', 'b', { sequenceKey: 'k', sequence: '2' });
   await world.sweep();
@@ -78,7 +78,7 @@ test('a gap comes with the commands that fill it from a file or skip it', async 
   assert.match((await run(world, 'streams repair k')).printed, /streams fill k .*\n.*streams skip k/);
 });
 
-test('the printed commands lead from skipped conflicts of dedupId to one run of each', async () => {
+test('the printed commands recover skipped dedupId conflicts and run each message once', async () => {
   const world = deskWorld();
   for (const key of ['a', 'b'])
     for (const sequence of ['1', '2'])
@@ -94,7 +94,7 @@ test('the printed commands lead from skipped conflicts of dedupId to one run of 
   assert.deepEqual(world.effects.toSorted(), ['a1', 'a2', 'b1', 'b2']);
 });
 
-test('the printed command that moves schedules has a place for the length', async () => {
+test('the printed schedules move command has a DURATION placeholder', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { scheduleKey: 'k', delay: '3600' });
   const [, move = ''] = /desk (schedules move .*)/.exec(
@@ -103,7 +103,7 @@ test('the printed command that moves schedules has a place for the length', asyn
   assert.equal((await run(world, move.replace('DURATION', '1d'))).exitCode, 3);
 });
 
-test('an empty list speaks of its page only where there are others', async () => {
+test('an empty list mentions "this page" only if there are more pages', async () => {
   const world = deskWorld();
   for (const data of ['a', 'b']) await world.publish('dead', data);
   for (const words of ['dead-letters list --key none', 'schedules list'])
@@ -111,7 +111,7 @@ test('an empty list speaks of its page only where there are others', async () =>
   assert.match((await run(world, 'dead-letters list --error none --page-size 1')).printed, /this page/);
 });
 
-test('the list shortens a key that the toolkit made of the source and the message ID', async () => {
+test('dead-letters list abbreviates a dedupId derived from the source and message ID', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { delay: 'soon' });
   assert.match((await run(world, 'dead-letters list')).printed, / …\/[^/ ]+ /);

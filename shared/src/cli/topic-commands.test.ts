@@ -41,7 +41,7 @@ async function linesOf(chunks: Iterable<Buffer>, found: string[] = []): Promise<
   return found;
 }
 
-test('lines are the same wherever the input is split', async () => {
+test('readLines yields the same lines wherever the input is split into chunks', async () => {
   const input = Buffer.from('\uFEFFcafé\r\n\r\n\n a\rb \nlast');
   for (let at = 0; at <= input.length; at += 1)
     assert.deepEqual(await linesOf([input.subarray(0, at), input.subarray(at)]), [
@@ -51,7 +51,7 @@ test('lines are the same wherever the input is split', async () => {
     ]);
 });
 
-test('a line is rejected as soon as it passes the limit, after the lines before it', async () => {
+test('readLines rejects an overlong line early, after it has yielded the preceding lines', async () => {
   let chunksRead = 0;
   function* longLine(): Generator<Buffer> {
     yield Buffer.from('first\n');
@@ -63,6 +63,6 @@ test('a line is rejected as soon as it passes the limit, after the lines before 
   assert.ok(chunksRead < 100);
 });
 
-test('UTF-16 input is rejected', async () => {
+test('readLines rejects UTF-16 input', async () => {
   await assert.rejects(linesOf([Buffer.from('\uFEFFa\r\nb', 'utf16le')]), /UTF-16/);
 });

@@ -24,7 +24,7 @@ const CONSUMER = {
 const breaks = (rule: Partial<Rule>): boolean =>
   evaluate([{ keys: ['once'], reason: '', ...rule }], CONSUMER).length > 0;
 
-test('evaluates each form of condition, and a comparison with an absent key is false', () => {
+test('evaluate supports every condition operator, and a comparison with an absent key is false', () => {
   const expected = {
     debounce: true,
     later: false,
@@ -44,14 +44,14 @@ test('evaluates each form of condition, and a comparison with an absent key is f
     assert.equal(breaks({ when: [condition] }), holds, condition);
 });
 
-test('a rule needs a key that is set, one of when, all of all, and none of unless', () => {
+test('a rule applies if its key is set and its "when", "all" and "unless" conditions allow it', () => {
   assert.ok(breaks({ when: ['later', 'debounce'], all: ['once', 'latest'], unless: ['later'] }));
   assert.ok(!breaks({ keys: ['later'] }));
   assert.ok(!breaks({ all: ['once', 'later'] }));
   assert.ok(!breaks({ unless: ['later', 'once'] }));
 });
 
-test('every path in a rule or a warning is a key of the model', () => {
+test('every path in a rule or a warning is a key of the config model', () => {
   const known = [...flatten(SUBSCRIBER_KEYS), ...flatten(FUNCTION_KEYS)].map(([path]) => path);
   const used = [...fileRules(), ...WARNINGS].flatMap((rule) => [
     ...rule.keys,
@@ -63,12 +63,12 @@ test('every path in a rule or a warning is a key of the model', () => {
   assert.deepEqual(new Set(used).difference(new Set(known)), new Set(['env.DEDUP_STORE', 'route']));
 });
 
-test("a policy key's variable is its path in capitals", () => {
+test("a policy key's environment variable is its path in upper snake case", () => {
   for (const [path, { variable }] of flatten(POLICIES).filter(([name]) => name.includes('.')))
     assert.equal(variable, path.replaceAll(/\.|(?=[A-Z])/g, '_').toUpperCase());
 });
 
-test('the default of a choice is its first value, because functions read it that way', () => {
+test('the default of every enum key is its first value', () => {
   const choices = flatten(FUNCTION_KEYS).filter(([, { format, required }]) => format?.enum && !required);
   assert.ok(choices.length > 10);
   for (const [path, key] of choices) assert.equal(key.default, key.format?.enum?.[0], path);

@@ -20,11 +20,11 @@ export type InboxUnderTest<Tx> = Readonly<{
   clock: Clock;
   get(transaction: Tx, id: string): Promise<number>;
   set(transaction: Tx, id: string, value: number): void;
-  /** What is committed; 0 where there is nothing. */
+  /** Returns the committed value, or 0 if there is none. */
   read(id: string): Promise<number>;
-  /** Lets that much time pass on the store's clock. */
+  /** Advances the store's clock. */
   pass(milliseconds: number): Promise<void>;
-  /** Waits, and moves time where it does not move by itself. */
+  /** Waits for the promise, and advances the clock if it is virtual. */
   until<Value>(done: Promise<Value>): Promise<Value>;
   close(): Promise<void>;
 }>;
@@ -57,13 +57,13 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       });
       return { held, rows: texts.map(row) };
     };
-    /** Of one commit, in their order. */
+    /** Returns the outbox rows of one commit, in order. */
     const rowsOf = async (key: string): Promise<readonly Row[]> => {
       const first = await store.outbox.first(`${key}.`);
       const group = first?.id.slice(0, first.id.lastIndexOf('.'));
       return group === undefined ? [] : store.outbox.behind(group, `${group}.`, 100);
     };
-    /** Adds ten, the way that is wrong when it happens twice. */
+    /** Adds ten to the balance. It is not idempotent, so a repeated effect shows. */
     const deposit = async (transaction: Tx, account: string): Promise<void> =>
       subject.set(transaction, account, (await subject.get(transaction, account)) + 10);
     const working = (handler: InboxHandler<Tx>, options: InboxOptions = {}) => {
@@ -78,7 +78,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       return { handle, deliver, runs: () => runs };
     };
 
-    test('a commit has the writes, the completion and the rows; the key is done for every delivery', async () => {
+    test('transact commits the writes, the completion and the outbox rows together', async () => {
       const account = fresh();
       const first = await claimed(store, request());
       const { key } = first.held.request;
@@ -100,7 +100,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('what an attempt throws comes back as it is, and nothing of it is committed', async () => {
+    test("transact rethrows an attempt's error and commits nothing", async () => {
       const account = fresh();
       const first = await claimed(store, request());
       const thrown = new Error('handler');
@@ -113,7 +113,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.look(first.held)).kind, 'held');
     });
 
-    test('a lease that was taken over while the handler ran: its writes are not committed', async () => {
+    test("a handler's writes are not committed if its lease was taken over", async () => {
       const account = fresh();
       const first = await claimed(store, request({ leaseMs: SHORT_MS }));
       const { key } = first.held.request;
@@ -134,7 +134,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('an expired claim that no other delivery took is committed; one that a renewal changed is not', async () => {
+    test('an expired claim can still commit, but a claim with an outdated revision cannot', async () => {
       const account = fresh();
       const first = await claimed(store, request({ leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -154,7 +154,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       await store.transact(async () => completion(status));
     });
 
-    test('after a withdrawal what is still in flight cannot be committed', async () => {
+    test('a transaction in flight cannot commit after its claim is withdrawn', async () => {
       const account = fresh();
       const first = await claimed(store, request());
       const { promise: opened, resolve: open } = Promise.withResolvers<void>();
@@ -170,7 +170,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key: first.held.request.key }))).kind, 'claimed');
     });
 
-    test('rows come in pages in the order of their IDs, and are removed any number of times', async () => {
+    test('outbox rows are paged in ID order, and removing them is idempotent', async () => {
       const first = await claimed(store, request());
       const { key } = first.held.request;
       await store.transact(async () => completion(first, ['a', 'b', 'c']));
@@ -183,7 +183,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.deepEqual(await rowsOf(key), []);
     });
 
-    test('B32: a handler that wrote and then failed leaves nothing; redelivered three times it adds ten once', async () => {
+    test("B32: a failed handler's writes are dropped, and redeliveries apply them once", async () => {
       const account = fresh();
       let fails = true;
       const reported: number[] = [];
@@ -203,7 +203,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
     });
 
     for (const outcome of [retry(new Error('later')), deadLetter(new PermanentError('BAD', 'never'))]) {
-      test(`an outcome of ${outcome.kind} drops the writes and frees the message at once`, async () => {
+      test(`a ${outcome.kind} outcome drops the writes and releases the claim immediately`, async () => {
         const account = fresh();
         const { deliver, runs } = working(async (_message, { transaction, afterCommit }) => {
           await deposit(transaction, account);
@@ -215,7 +215,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       });
     }
 
-    test('sixteen deliveries of one message at once are one effect and sixteen acks', async () => {
+    test('sixteen concurrent deliveries of one message are all acknowledged and have one effect', async () => {
       const account = fresh();
       const { handle, runs } = working(async (_message, { transaction }) => {
         await deposit(transaction, account);
@@ -227,7 +227,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.deepEqual([await subject.read(account), runs()], [10, 1]);
     });
 
-    test('two messages that change the same documents crosswise: one runs again, and both effects happen once', async () => {
+    test('if two messages update the same documents in opposite order, each takes effect once', async () => {
       const accounts = [fresh(), fresh()];
       const { promise: opened, resolve: open } = Promise.withResolvers<void>();
       let arrived = 0;
@@ -253,7 +253,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.deepEqual(committed.toSorted(), ['x', 'y']);
     });
 
-    test('messages leave after the commit, once each, with the dedupId of their place; their rows are gone', async () => {
+    test('returned messages are published once after the commit, with distinct dedupIds', async () => {
       const account = fresh();
       const publisher = memoryPublisher();
       const { deliver } = working(
@@ -281,7 +281,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.deepEqual([published, await subject.read(account)], [0, 10]);
     });
 
-    test('a message that cannot be published keeps the delivery; the next one publishes it, and only it', async () => {
+    test('after a failed publish, the redelivery publishes only the remaining message', async () => {
       const account = fresh();
       const publisher = memoryPublisher();
       publisher.failOn(2, 'refused');

@@ -5,14 +5,14 @@ import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from '../../ded
 
 export type ClaimStoreUnderTest = Readonly<{
   store: ClaimStore;
-  /** Lets that much time pass on the store's clock. */
+  /** Advances the store's clock. */
   pass(milliseconds: number): Promise<void>;
-  /** Writes records that the store must not take for its own, each under the key given; answers with what they are. */
+  /** Each entry writes a record that the store must not recognize under the given key. `what` describes the record. */
   plantUnrecognised?: readonly Readonly<{ what: string; plant(key: string): Promise<void> }>[];
   close(): Promise<void>;
 }>;
 
-/** Leases and retentions of the suite: short, since a real store's time cannot be moved, and long enough for a slow machine. */
+/** A lease or retention that is short enough to wait for on a real store, and long enough for a slow machine. */
 const SHORT_MS = 150;
 const LONG_MS = 60_000;
 
@@ -26,7 +26,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
     after(() => subject.close());
 
-    test('an absent key is claimed, by a token', async () => {
+    test('claiming a new key succeeds and returns a fencing token', async () => {
       const answer = await store.claim(request());
       assert.equal(answer.kind, 'claimed');
       assert.ok(answer.kind === 'claimed' && !answer.adopted && BigInt(answer.fencingToken) > 0n);
@@ -58,7 +58,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.deepEqual(other, { kind: 'conflict', fingerprint: 'A', messageId: '17' });
     });
 
-    test('a released key is free at once, and its next token is greater', async () => {
+    test('a released key can be claimed immediately, with a greater fencing token', async () => {
       const key = newKey();
       const first = await claimed(store, request({ key }));
       await store.release(first.held);
@@ -67,7 +67,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.ok(BigInt(second.fencingToken) > BigInt(first.fencingToken));
     });
 
-    test('an expired claim is taken over, and its old holder loses everything but its finished work', async () => {
+    test('after an expired claim is taken over, its old owner cannot renew, release or complete it', async () => {
       const key = newKey();
       const first = await claimed(store, request({ key, leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -82,7 +82,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal(await store.complete(second.held), 'completed');
     });
 
-    test('an expired claim is left to a delivery with time for the handler', async () => {
+    test('an expired claim is taken over only if mayTakeOver is true', async () => {
       const key = newKey();
       await claimed(store, request({ key, leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -91,7 +91,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await claimed(store, request({ key }))).recovered, true);
     });
 
-    test('its own owner takes an expired claim anew, which is no recovery', async () => {
+    test('an owner that retakes its own expired claim is not reported as a recovery', async () => {
       const asked = request({ leaseMs: SHORT_MS });
       await claimed(store, asked);
       await subject.pass(SHORT_MS * 2);
@@ -99,7 +99,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
     });
 
     test('a renewed claim outlives its first lease', async () => {
-      // A renewal that this process asks for too late shows nothing: then a longer claim is renewed.
+      // If a slow machine renews too late, the attempt proves nothing, so retry with a longer lease.
       for (let isTimely = false, leaseMs = SHORT_MS * 4; !isTimely; leaseMs *= 2) {
         const key = newKey();
         let [asked, longestMs] = [performance.now(), 0];
@@ -126,7 +126,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       }
     });
 
-    test('one completes a claim of its own that expired but was not taken', async () => {
+    test('an owner can complete its expired claim if no other owner took it', async () => {
       const key = newKey();
       const { held } = await claimed(store, request({ key, leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -134,7 +134,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('one completes a claim of its own that was taken and released again', async () => {
+    test('an owner can complete its expired claim after another owner took and released it', async () => {
       const key = newKey();
       const first = await claimed(store, request({ key, leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -143,7 +143,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('a completed record counts for the retention and not longer, still there or not', async () => {
+    test('a completed record is ignored after its retention, even if it is not deleted yet', async () => {
       const key = newKey();
       const first = await claimed(store, request({ key, retentionMs: SHORT_MS }));
       await store.complete(first.held);
@@ -154,7 +154,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal(await store.complete(again.held), 'completed');
     });
 
-    test('the same owner whose reply was lost gets its own claim again, with the same token', async () => {
+    test('an owner that repeats a claim after a lost reply gets the same fencing token', async () => {
       const asked = request();
       const first = await claimed(store, asked);
       const again = await claimed(store, asked);
@@ -162,8 +162,8 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal(await store.complete(again.held), 'completed');
     });
 
-    test('an adopted claim does not run longer for it', async () => {
-      // A claim that has lapsed before this process asks again is taken anew, which shows nothing: then a longer one is.
+    test('repeating a claim does not extend its lease', async () => {
+      // If the claim expires before it is repeated, the attempt proves nothing, so retry with a longer lease.
       for (let halfMs = SHORT_MS; halfMs < LONG_MS / 2; halfMs *= 2) {
         const asked = request({ leaseMs: halfMs * 2 });
         await claimed(store, asked);
@@ -175,7 +175,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.fail('no claim was adopted');
     });
 
-    test('a renewal whose reply was lost is found by the next, which says whose time counts', async () => {
+    test('after a lost renewal reply, the next renewal succeeds and returns the applied nonce', async () => {
       const { held } = await claimed(store, request());
       await store.renew(held, 1);
       const second = await store.renew(held, 2);
@@ -184,7 +184,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.ok(third.kind === 'renewed' && third.nonce === 3);
     });
 
-    test('a claim renewed behind the back of its holder is still completed and released', async () => {
+    test('an owner can complete or release its claim after a renewal whose reply was lost', async () => {
       const one = await claimed(store, request());
       await store.renew(one.held, 1);
       assert.equal(await store.complete(one.held), 'completed');
@@ -194,20 +194,20 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key: other.held.request.key }))).kind, 'claimed');
     });
 
-    test('a completion whose reply was lost succeeds again', async () => {
+    test('completing a claim twice succeeds both times', async () => {
       const { held } = await claimed(store, request());
       assert.equal(await store.complete(held), 'completed');
       assert.equal(await store.complete(held), 'completed');
     });
 
-    test('O6: a release after a completion leaves the completed record', async () => {
+    test('O6: a release after a completion keeps the completed record', async () => {
       const { held } = await claimed(store, request());
       await store.complete(held);
       await store.release(held);
       assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'duplicate');
     });
 
-    test('O7: a late renewal leaves the completed record its whole retention', async () => {
+    test("O7: a late renewal does not shorten a completed record's retention", async () => {
       const { held } = await claimed(store, request({ leaseMs: SHORT_MS }));
       await store.complete(held);
       assert.deepEqual(await store.renew(held, 1), { kind: 'lost' });
@@ -215,7 +215,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'duplicate');
     });
 
-    test('a late claim meets a completed record and changes nothing', async () => {
+    test('a late claim request does not change a completed record', async () => {
       const asked = request({ fingerprint: 'A' });
       const { held } = await claimed(store, asked);
       await store.complete(held);
@@ -223,7 +223,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key: asked.key, fingerprint: 'B' }))).kind, 'conflict');
     });
 
-    test('O1: a late claim with other data is in progress, never a conflict, and lapses', async () => {
+    test('O1: an unfinished claim with other data is in progress until it expires, not a conflict', async () => {
       for (const [leaseMs, kind] of [
         [LONG_MS, 'inProgress'],
         [SHORT_MS, 'claimed'],
@@ -237,7 +237,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       }
     });
 
-    test('a key that is free is claimed without leave to take over; an unrecognised record stays untouched', async () => {
+    test('an unrecognised record cannot be claimed, renewed, completed or released', async () => {
       const { held } = await claimed(store, request({ mayTakeOver: false }));
       await store.release(held);
       for (const { what, plant } of subject.plantUnrecognised ?? []) {
@@ -259,7 +259,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
 let made = 0;
 const newKey = (): string => `key-${process.pid}-${Date.now()}-${(made += 1)}`;
 
-/** Of a new owner, on a new key unless one is given. */
+/** Returns a claim request from a new owner, for a new key unless `fields` sets one. */
 export function request(fields: Partial<ClaimRequest> = {}): ClaimRequest {
   made += 1;
   return {

@@ -12,7 +12,7 @@ const write = (id: string, over: string, more: Partial<Write> = {}): Write => ({
 });
 
 export function recordsContract(name: string, make: () => Records): void {
-  test(`${name}: of two writes over one version exactly one is applied`, async () => {
+  test(`${name}: only one of two concurrent writes to the same version is applied`, async () => {
     const records = make();
     assert.equal(await records.commit([write('a', 'absent')]), true);
     const { version } = (await records.get('plans', 'a'))!;
@@ -23,7 +23,7 @@ export function recordsContract(name: string, make: () => Records): void {
     assert.deepEqual((await records.get('plans', 'a'))?.value, { by: both.indexOf(true) + 1 });
   });
 
-  test(`${name}: applies no write of a commit that has a refused one`, async () => {
+  test(`${name}: a commit applies no write if any of its preconditions fails`, async () => {
     const records = make();
     await records.commit([write('a', 'absent')]);
     assert.equal(await records.commit([write('b', 'absent'), write('a', 'absent')]), false);
@@ -31,7 +31,7 @@ export function recordsContract(name: string, make: () => Records): void {
     assert.equal(await records.get('plans', 'b'), undefined);
   });
 
-  test(`${name}: a write keeps the bytes and replaces the keys`, async () => {
+  test(`${name}: an update keeps the record's bytes and replaces its index keys`, async () => {
     const records = make();
     const bytes = Buffer.from([0, 255]);
     await records.commit([write('a', 'absent', { bytes, keys: { byKey: 'k' } })]);
@@ -40,7 +40,7 @@ export function recordsContract(name: string, make: () => Records): void {
     assert.equal(await records.count('plans', rangeOf('byKey', ''), 9), 0);
   });
 
-  test(`${name}: finds nothing under a text that is no ID`, async () => {
+  test(`${name}: get returns undefined for an invalid ID`, async () => {
     for (const id of ['a/b', '..', '__name__']) assert.equal(await make().get('plans', id), undefined);
   });
 

@@ -7,7 +7,7 @@ import type { JobKit, JobsUnderTest } from './kit.ts';
 export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): void {
   const { roleOf, enqueue, one, idOf, claim, settle, fail } = kit;
 
-  test('T12: one key at the same time is one job', async () => {
+  test('T12: concurrent enqueues with the same key create one job', async () => {
     const job = { role: roleOf(), kind: 'k', payload: { b: 1, a: [2] }, key: randomUUID() };
     const same = { ...job, payload: { a: [2], b: 1 } };
     const answers = await Promise.all(Array.from({ length: 8 }, (_, n) => one(n % 2 === 0 ? job : same)));
@@ -31,7 +31,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.deepEqual(both[0]?.map(idOf), both[1]?.map(idOf).toReversed());
   });
 
-  test('T12: a key twice in one batch is one job, and so it is in one transaction', async () => {
+  test('T12: a key that is repeated within a batch or a transaction creates one job', async () => {
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
     const [first, second] = await enqueue(job, job);
     assert.deepEqual([first?.kind, second?.kind], ['enqueued', 'repeated']);
@@ -47,7 +47,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.equal((await claim(job.role)).length, 2);
   });
 
-  test('T20: what is submitted again after an unknown outcome is a repeat, in a commit of its own as well', async () => {
+  test('T20: submitting a keyed job again after an unknown outcome returns "repeated"', async () => {
     const { store } = opened();
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
     const [first] = await store.submit([job]);
@@ -58,7 +58,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.equal((await claim(job.role)).length, 1);
   });
 
-  test('T13: a key with other content is a conflict that names the first job, which stays as it is', async () => {
+  test('T13: reusing a key with different content is a conflict, and the first job is unchanged', async () => {
     const job = { role: roleOf(), kind: 'k', payload: { scene: 1 }, key: randomUUID() };
     const first = await one(job);
     for (const other of [{ payload: { scene: 2 } }, { kind: 'other' }, { role: roleOf() }]) {
@@ -68,7 +68,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.deepEqual(claimed?.payload, { scene: 1 });
   });
 
-  test('T14: a key answers "repeated" in each state of its job, and is free a week after the end', async () => {
+  test('T14: a key returns "repeated" in every job state, and is free a week after the job ends', async () => {
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID(), maxAttempts: 1 };
     const id = idOf(await one(job));
     const says = async (state: string): Promise<void> =>
@@ -88,7 +88,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.equal((await one(job)).kind, 'enqueued');
   });
 
-  test('T14: an enqueue beside the completion of the first job is a repeat', async () => {
+  test('T14: an enqueue that races with the first job\'s completion returns "repeated"', async () => {
     for (let round = 0; round < 10; round += 1) {
       const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
       await one(job);
@@ -99,7 +99,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     }
   });
 
-  test('T12: a key that has its job already is a repeat twice in one transaction', async () => {
+  test('T12: enqueueing an existing key twice in one transaction returns "repeated" both times', async () => {
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
     const repeat = { kind: 'repeated', id: idOf(await one(job)), state: 'ready' };
     assert.deepEqual(await enqueue(job, job), [repeat, repeat]);

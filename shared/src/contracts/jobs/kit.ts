@@ -6,30 +6,30 @@ import type { ClaimQuery, Ending, Exchange, HeldJob, JobStore, Settled } from '.
 
 export type JobsUnderTest<Tx> = Readonly<{
   store: JobStore<Tx>;
-  /** Of another process, over the same tables. */
+  /** Returns a store that acts as another process on the same tables. */
   another(): JobStore<Tx>;
-  /** A transaction of a caller's. What `work` throws rolls it back. */
+  /** Runs `work` in a caller's transaction, which rolls back if `work` throws. */
   transact<Result>(work: (tx: Tx) => Promise<Result>): Promise<Result>;
-  /** Everything that is stored becomes so much older. */
+  /** Ages all stored data by this duration. */
   age(milliseconds: number): Promise<void>;
-  /** A write of the handler's own, and what of it is committed. */
+  /** Simulates a handler's own write. `isThere` reports whether it was committed. */
   put(tx: Tx, name: string): Promise<void>;
   isThere(name: string): Promise<boolean>;
-  /** Texts of the outbox's rows, in no order. */
+  /** Returns the texts of the outbox rows, in any order. */
   published(): Promise<readonly string[]>;
-  /** How many runs of the job the log has. */
+  /** Returns the number of logged runs of the job. */
   logged(id: string): Promise<number>;
   close(): Promise<void>;
 }>;
 
-/** A real server's clock runs on during a test, so the lease is far longer than any test takes. */
+/** A real server's clock keeps running during a test, so the lease is much longer than any test. */
 export const LEASE_MS = 1_800_000;
 export const ERROR = { code: 'BROKEN', text: 'it broke' };
 export const NOTHING: Exchange = { renew: [], settle: [] };
 
 export type JobKit = ReturnType<typeof jobKit>;
 
-/** `opened` is called in tests alone. */
+/** `opened` is called only inside tests. */
 export function jobKit<Tx>(opened: () => JobsUnderTest<Tx>) {
   let calls = 0;
   const roleOf = (): string => `r${randomUUID().slice(0, 8)}`;
@@ -63,7 +63,7 @@ export function jobKit<Tx>(opened: () => JobsUnderTest<Tx>) {
   const rescueAll = async (): Promise<void> => {
     while ((await opened().store.rescue(1_000)).more);
   };
-  /** One claimed job of a role of its own. */
+  /** Enqueues and claims one job in a new role. */
   const running = async (job: Partial<NewJob> = {}): Promise<ClaimedJob> => {
     const role = roleOf();
     await enqueue({ role, kind: 'k', payload: 1, ...job });

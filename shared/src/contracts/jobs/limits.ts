@@ -11,7 +11,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
   const { roleOf, enqueue, one, claim, settle, expire } = kit;
   const within = (role: string, limits: ClaimLimits, change: Partial<ClaimQuery> = {}) =>
     claim(role, { roles: [{ role, leaseMs: LEASE_MS, limits }], ...change }, opened().another());
-  /** Of several processes at once. */
+  /** Claims from several processes concurrently. */
   const atOnce = async (role: string, limits: ClaimLimits, processes = 5): Promise<ClaimedJob[]> =>
     (await Promise.all(Array.from({ length: processes }, () => within(role, limits)))).flat();
   const jobs = (role: string, count: number, change: Partial<NewJob> = {}): readonly NewJob[] =>
@@ -26,7 +26,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     for (const run of runs) await settle(run, { kind: 'done' });
   };
 
-  test('T35: over all processes no more jobs of a role run than its limit says', async () => {
+  test("T35: a role's concurrency limit holds across all processes", async () => {
     const role = roleOf();
     const limits = { running: 3 };
     await enqueue(...jobs(role, 9));
@@ -35,7 +35,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), []);
     await end(runs.slice(0, 2));
     assert.equal((await atOnce(role, limits)).length, 2);
-    // A run whose process died counts until its lease is judged, and then makes room.
+    // A crashed run counts against the limit until its expired lease is rescued.
     await opened().age(LEASE_MS + 1_000);
     assert.deepEqual(await within(role, limits), []);
     await expire();
@@ -44,7 +44,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(crashes, [0, 0, 1]);
   });
 
-  test('T35: over all processes no more jobs of a key run than its limit says, and keyless ones are not counted', async () => {
+  test('T35: runningPerKey holds across all processes, and ignores jobs without a limitKey', async () => {
     const role = roleOf();
     const limits = { runningPerKey: 2 };
     await enqueue(...ofKey(role, 'a', 5), ...ofKey(role, 'b', 1), ...jobs(role, 3, { payload: 'none' }));
@@ -56,7 +56,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(keysOf(await atOnce(role, limits)), ['a']);
   });
 
-  test('T35: no job waits behind those of a key that has no room', async () => {
+  test('T35: a key at its limit does not block the jobs of other keys', async () => {
     const role = roleOf();
     const limits = { running: 4, runningPerKey: 1 };
     await enqueue(...ofKey(role, 'crowd', 300));
@@ -67,7 +67,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), []);
   });
 
-  test('T35: a suspect counts, and waits where its key has no room', async () => {
+  test('T35: a suspect job counts against runningPerKey, and waits if its key is at the limit', async () => {
     const role = roleOf();
     const limits = { runningPerKey: 1 };
     const keyed = { role, kind: 'k', limitKey: 'a' };
@@ -86,7 +86,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), []);
   });
 
-  test('T35: among keys with room priority goes first, and time after it', async () => {
+  test('T35: among keys below their limit, jobs are claimed by priority and then by age', async () => {
     const role = roleOf();
     const limits = { runningPerKey: 1 };
     await enqueue(...ofKey(role, 'a', 1), ...ofKey(role, 'b', 1));
@@ -98,7 +98,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(order, ['c', 'a', 'b']);
   });
 
-  test('T36: over all processes no more jobs of a role start in a period than its limit says', async () => {
+  test("T36: a role's start rate limit holds across all processes", async () => {
     const role = roleOf();
     const limits = { starts: { most: 3, perMs: HOUR_MS } };
     await enqueue(...jobs(role, 9));
@@ -114,7 +114,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), [], 'what was given back has started, too');
   });
 
-  test('T36: over all processes no more jobs of a key start in a period than its limit says', async () => {
+  test('T36: startsPerKey holds across all processes', async () => {
     const role = roleOf();
     const limits = { startsPerKey: { most: 2, perMs: HOUR_MS } };
     await enqueue(...ofKey(role, 'a', 5), ...ofKey(role, 'b', 5));
@@ -126,7 +126,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(keysOf(await within(role, limits)), ['a', 'a', 'b', 'b']);
   });
 
-  test('T35: a role without limits is claimed as ever beside one that has them', async () => {
+  test("T35: one role's limits do not affect a role without limits", async () => {
     const [limited, free] = [roleOf(), roleOf()];
     await enqueue(...jobs(limited, 5), ...jobs(free, 5, { limitKey: 'x' }));
     const roles = [
@@ -138,7 +138,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual([count(limited), count(free)], [1, 5]);
   });
 
-  test('a limit key is kept by a dead job that is relaunched', async () => {
+  test('a relaunched dead job keeps its limitKey', async () => {
     const role = roleOf();
     await one({ role, kind: 'k', payload: 1, limitKey: 'a', maxAttempts: 1 });
     const [run] = await within(role, { runningPerKey: 1 });
@@ -151,7 +151,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     });
   });
 
-  test('T35: the keys of a role with little room do not hide those of another role', async () => {
+  test("T35: a role at its limit does not keep another role's keys from being claimed", async () => {
     const [narrow, wide] = [roleOf(), roleOf()];
     for (const role of [narrow, wide])
       await enqueue(...['a', 'b', 'c', 'd'].flatMap((key) => ofKey(role, key, 1)));
@@ -165,7 +165,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     );
   });
 
-  test('T27: priority goes first among suspects too, with limits and without', async () => {
+  test('T27: suspect jobs are claimed by priority, with or without limits', async () => {
     const [free, limited] = [roleOf(), roleOf()];
     for (const role of [free, limited]) {
       for (const priority of [0, 9] as const) await enqueue(...jobs(role, 1, { priority }));

@@ -7,7 +7,7 @@ import { ERROR, type JobKit, type JobsUnderTest } from './kit.ts';
 export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): void {
   const { roleOf, enqueue, one, idOf, claim, settle, fail, running } = kit;
 
-  test('T26: a dead job that is relaunched twice at once is one job, as new but for its token and key', async () => {
+  test('T26: concurrent relaunches of a dead job create one job with fresh attempts and the same key', async () => {
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID(), maxAttempts: 1 };
     await one(job);
     const [run] = await claim(job.role);
@@ -24,7 +24,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.deepEqual((await opened().store.dead({ role: job.role, limit: 1 })).items, []);
   });
 
-  test('dead jobs are listed newest first, page by page, and what is discarded is gone', async () => {
+  test('dead jobs are paged newest first, and a discarded job is no longer listed', async () => {
     const role = roleOf();
     await enqueue(...[1, 2, 3].map((payload) => ({ role, kind: 'k', payload, maxAttempts: 1 })));
     const runs = await claim(role);
@@ -38,7 +38,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.equal((await opened().store.dead({ role, limit: 5 })).items.length, 2);
   });
 
-  test('T27: priority goes first, until the other has waited longer by the ageing of the difference', async () => {
+  test('T27: a higher priority is claimed first, until ageing promotes an older low-priority job', async () => {
     const role = roleOf();
     const ageingMs = 3_600_000;
     const low = await one({ role, kind: 'k', payload: 'low', priority: 2 });
@@ -60,7 +60,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     );
   });
 
-  test('jobs are counted by state, of one role', async () => {
+  test("the store counts a role's jobs by state", async () => {
     const role = roleOf();
     const [, , third] = await enqueue(
       ...[1, 2, 3, 4].map((payload) => ({ role, kind: 'k', payload, maxAttempts: 1 })),
@@ -86,14 +86,14 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.ok((await opened().store.look()).ready >= 1);
   });
 
-  test('the figures of health are counted from the log and the samples', async () => {
+  test('vitals reports the backlog and pick-up time from the log and the samples', async () => {
     await opened().store.tidy();
     const vitals = await opened().store.vitals(3_600_000);
     assert.ok(vitals.backlog >= 0 && (vitals.pickUpP95Ms ?? -1) >= 0);
     assert.ok((vitals.meanBacklog ?? -1) >= 0 && vitals.coveredMs >= 60_000);
   });
 
-  test('what has expired is deleted, by any number of processes at once', async () => {
+  test('concurrent tidy calls delete expired keys and log rows', async () => {
     const run = await running({ key: randomUUID() });
     await settle(run, { kind: 'done' });
     await opened().age(15 * 86_400_000);
@@ -103,7 +103,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.equal(await opened().logged(run.id), 0);
   });
 
-  test('a wake-up reaches those that listen, until they stop', async () => {
+  test('a listener receives wake-ups until its signal is aborted', async () => {
     const { store } = opened();
     if (store.listen === undefined) return;
     const end = new AbortController();
@@ -114,7 +114,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     }, end.signal);
     let isHeard = false;
     void heard.promise.then(() => (isHeard = true));
-    // The listener may not be there yet: a wake-up is a hint.
+    // Repeat the wake-up, because it is lost if the listener has not connected yet.
     while (!isHeard) {
       await opened().store.wake(role);
       await Promise.race([heard.promise, new Promise((resolve) => setTimeout(resolve, 20))]);
@@ -123,7 +123,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     await listening;
   });
 
-  test('the figures of health say how long a job has waited, although no worker runs', async () => {
+  test('vitals reports the longest wait of a job even if no worker is running', async () => {
     await one({ role: roleOf(), kind: 'k', payload: 1 });
     const before = await opened().store.vitals(3_600_000);
     await opened().age(7_200_000);
@@ -131,7 +131,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.ok(longestWaitMs - before.longestWaitMs > 7_000_000, `${longestWaitMs} ms`);
   });
 
-  test('a payload comes back as JSON has it, and each reader gets a copy of its own', async () => {
+  test('a payload is returned after a JSON round trip, and each reader gets its own copy', async () => {
     const spoil = (payload: unknown): void => {
       assert.deepEqual(payload, ['1970-01-01T00:00:00.000Z', null, {}]);
       (payload as unknown[]).pop();

@@ -26,14 +26,14 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
   });
   const payloads = async (role: string): Promise<readonly unknown[]> =>
     (await claim(role, { limit: 100 })).map(({ payload }) => payload);
-  /** Looks as a worker does that has just started. */
+  /** Runs one scheduling pass as a newly started worker would. */
   const pass = (recurrence: Recurrence, store: JobStore<Tx> = opened().store) =>
     recurringJobs(RECURRENCE_RULES, store, checkRecurrences('recurring', { hourly: recurrence }), {
       clock: systemClock(),
       log: silent,
     }).pass();
 
-  test('a recurrence begins at the time of the store, and every process gets the same', async () => {
+  test("a recurrence starts at the store's time, which is the same for every process", async () => {
     const ids = [idOf(), idOf(), { ...idOf(), cron: '@daily UTC' }];
     const first = await opened().store.recurrences(ids);
     assert.equal(first.madeMs.length, 3);
@@ -44,7 +44,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.deepEqual((await opened().store.recurrences([])).madeMs, []);
   });
 
-  test('T33: of processes that decide about one due time at once one makes its jobs', async () => {
+  test('T33: if several processes schedule the same due time, only one creates its jobs', async () => {
     for (let round = 0; round < 5; round += 1) {
       const id = idOf();
       const fromMs = await madeMs(id);
@@ -62,7 +62,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     }
   });
 
-  test('a due time whose key is taken counts as made', async () => {
+  test('a recurrence advances past a due time whose job key already exists', async () => {
     const id = idOf();
     const fromMs = await madeMs(id);
     await enqueue({ ...jobOf(id, 'early'), payload: 'by hand' });
@@ -73,7 +73,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.equal(await madeMs(id), fromMs + 2);
   });
 
-  test('what is no job leaves a due time undecided', async () => {
+  test('an invalid job creates nothing and does not advance its recurrence', async () => {
     const id = idOf();
     const fromMs = await madeMs(id);
     const jobs = [jobOf(id, 'good'), { ...jobOf(id, 'large'), payload: 'x'.repeat(9_000) }];
@@ -83,9 +83,9 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.deepEqual([await payloads(id.role), await madeMs(id)], [[], fromMs]);
   });
 
-  test('T34: missed due times are made as the policy says, once, whatever number of processes look', async () => {
+  test('T34: missed due times follow the missed policy and are enqueued once across processes', async () => {
     const { nowMs } = await opened().store.recurrences([]);
-    // Half an hour from now at the earliest: none is on time while this test runs.
+    // The next due time is about half an hour away, so no job becomes due during the test.
     const minute = (new Date(nowMs).getUTCMinutes() + 30) % 60;
     const recurrence = { cron: `${minute} * * * *`, kind: 'k', payload: (at: Date) => at.getTime() };
     const roles = { skip: roleOf(), one: roleOf(), all: roleOf() };
@@ -106,7 +106,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     for (const one of all) assert.equal((await pass(one)).size, 0);
   });
 
-  test('T33: a store that has forgotten up to where a recurrence is decided makes no due time twice', async () => {
+  test("T33: the job key prevents a duplicate if the store has lost a recurrence's position", async () => {
     const role = roleOf();
     const id = { role, name: 'hourly', cron: 'x' };
     const key = keyOf(id, Date.UTC(2030, 0));
@@ -119,7 +119,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.deepEqual(await payloads(role), [1]);
   });
 
-  test('T34: a due time whose payload fails holds up no other, and is made once it has a payload', async () => {
+  test('T34: a due time whose payload function throws is retried without blocking later due times', async () => {
     const { nowMs } = await opened().store.recurrences([]);
     const cron = `${(new Date(nowMs).getUTCMinutes() + 30) % 60} * * * *`;
     let broken: number | undefined = 1;

@@ -28,7 +28,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
     recurringContract(() => subject, kit);
     limitsContract(() => subject, kit);
 
-    test('a job is claimed as it was enqueued, with its first attempt and a token', async () => {
+    test('a claimed job has its enqueued fields, attempt 1 and a token', async () => {
       const role = roleOf();
       const payload = { text: 'Łódź "🚀" \\u0000', list: [1, null, true], none: {} };
       const answer = await one({ role, kind: 'scene', payload, priority: 8, maxAttempts: 7 });
@@ -58,7 +58,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.equal((await one(job)).kind, 'enqueued');
     });
 
-    test('what is no job is refused before anything is written', async () => {
+    test('an invalid job is rejected before any job of its batch is written', async () => {
       const role = roleOf();
       const good = { role, kind: 'k', payload: 1 };
       const large = { ...good, payload: 'x'.repeat(8_192) };
@@ -78,7 +78,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await claim(role), []);
     });
 
-    test('T1: of claims at the same time each row goes to one, and none waits', async () => {
+    test('T1: concurrent claims never get the same job', async () => {
       const role = roleOf();
       await enqueue(...Array.from({ length: 5 }, (_, n) => ({ role, kind: 'k', payload: n })));
       const claims = Array.from({ length: 10 }, async (_, n) => {
@@ -90,7 +90,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual([ids.length, new Set(ids).size], [5, 5]);
     });
 
-    test('T2: what a call has claimed is found by its owner and number, until the lease is over', async () => {
+    test('T2: adopt returns the jobs of a claim call by owner and call number, until the lease expires', async () => {
       const role = roleOf();
       await enqueue({ role, kind: 'k', payload: 1 }, { role, kind: 'k', payload: 2 });
       const owner = randomUUID();
@@ -102,7 +102,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await store.adopt(owner, 7), []);
     });
 
-    test('T6: a retry is due by the store alone: not before its delay, and then at once', async () => {
+    test("T6: a failed job becomes claimable only after its retry delay on the store's clock", async () => {
       const { id, token, role } = await running();
       assert.deepEqual(await settle({ id, token }, fail(200_000)), { kind: 'settled', state: 'waiting' });
       await rescueAll();
@@ -116,7 +116,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual([again?.id, again?.attempt, again?.crashes], [id, 2, 0]);
     });
 
-    test('a job with a later time waits for it, and one with a time that has passed does not', async () => {
+    test('a job scheduled for the future waits, and a job scheduled for the past is ready', async () => {
       const role = roleOf();
       const later = await one({ role, kind: 'k', payload: 1, after: '200s' });
       const past = await one({ role, kind: 'k', payload: 2, at: new Date(0) });
@@ -135,7 +135,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       );
     });
 
-    test('T7: a run whose job was taken over changes nothing by any of its writes', async () => {
+    test('T7: after a job is taken over, the old run cannot settle, renew or commit', async () => {
       const { id, token, role } = await running();
       await expire();
       const [other] = await claim(role);
@@ -158,7 +158,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await settle(other, { kind: 'done' }), { kind: 'settled', state: 'done' });
     });
 
-    test('a renewal moves the end of the lease', async () => {
+    test('a renewal extends the lease', async () => {
       const { id, token } = await running();
       await subject.age(LEASE_MS * 0.6);
       const { renewed } = await store.exchange('w', 1, {
@@ -171,7 +171,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'settled', state: 'done' });
     });
 
-    test('T8: a job whose runs all end with their process is dead after three, and never runs again', async () => {
+    test('T8: a job that crashes its process three times becomes a dead job', async () => {
       const { id, role } = await running({ maxAttempts: 100 });
       for (const crashes of [1, 2]) {
         await expire();
@@ -187,7 +187,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       );
     });
 
-    test('T8: a crash at the last attempt is the end, and so is a failure there', async () => {
+    test('T8: a crash or a failure on the last attempt makes the job dead', async () => {
       const crashed = await running({ maxAttempts: 1 });
       await expire();
       assert.equal((await store.dead({ role: crashed.role, limit: 1 })).items[0]?.reason.code, 'CRASHED');
@@ -196,7 +196,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual((await store.dead({ role: failed.role, limit: 1 })).items[0]?.reason, ERROR);
     });
 
-    test('a failure that does not count, and a release, give the attempt back', async () => {
+    test('an uncounted failure or a release does not use up an attempt', async () => {
       const { id, token, role } = await running({ maxAttempts: 1 });
       assert.deepEqual(await settle({ id, token }, fail(0, false)), { kind: 'settled', state: 'ready' });
       const [second] = await claim(role);
@@ -207,7 +207,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.ok(BigInt(third!.token) > BigInt(second!.token));
     });
 
-    test('consecutive uncounted failures are counted until a failure counts, and show in the vitals', async () => {
+    test('consecutive uncounted failures show in the vitals, and a counted failure resets them', async () => {
       const failing = async (): Promise<number> => (await store.vitals(60_000)).failing ?? 0;
       const others = await failing();
       let job = await running({ maxAttempts: 3 });
@@ -228,7 +228,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       );
     });
 
-    test('a rescue can leave expired leases alone, and names the jobs that it makes dead', async () => {
+    test('rescue can skip expired leases, and reports the jobs that it marks as dead', async () => {
       const [finished, crashed] = [await running({ maxAttempts: 1 }), await running({ maxAttempts: 1 })];
       await subject.age(LEASE_MS + 1_000);
       await store.rescue(1_000, { judgeLeases: false });
@@ -240,7 +240,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual([dead.get(crashed.id), dead.has(finished.id)], [[crashed.role, 'k', 1], false]);
     });
 
-    test('T10: a claim takes at most one suspect, and none where none is asked for', async () => {
+    test('T10: a claim takes at most one suspect job, and none with suspect: false', async () => {
       const role = roleOf();
       await enqueue(...[1, 2, 3].map((payload) => ({ role, kind: 'k', payload })));
       assert.equal((await claim(role)).length, 3);
@@ -259,7 +259,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.equal((await claim(role)).length, 1, 'another process takes the next one');
     });
 
-    test('T15: a completion that is sent again is settled already, with one log row and its messages once', async () => {
+    test('T15: a repeated completion adds no second log row or message', async () => {
       const { id, token, role } = await running();
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'settled', state: 'done' });
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'already', state: 'done' });
@@ -280,7 +280,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await settle(failed, fail(9_000)), { kind: 'already', state: 'waiting' });
     });
 
-    test('a completion commits the writes, the messages and the next jobs together, or none of them', async () => {
+    test('a completion commits the writes, the messages and the next jobs atomically', async () => {
       const next = roleOf();
       const run = await running();
       const key = randomUUID();
@@ -324,7 +324,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await claim(run.role), []);
     });
 
-    test('T17: a cancellation ends what has not begun, asks what runs, and comes too late after the end', async () => {
+    test('T17: cancel ends a pending job, flags a running job and returns tooLate for a finished job', async () => {
       const role = roleOf();
       const ready = idOf(await one({ role, kind: 'k', payload: 1 }));
       const waiting = idOf(await one({ role, kind: 'k', payload: 1, after: '1h' }));
@@ -349,7 +349,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.equal(await store.cancel(orphan.id), 'tooLate');
     });
 
-    test('T17: of a cancellation and a claim at once, one sees the other', async () => {
+    test('T17: if cancel races with a claim, the job is either cancelled or claimed, never both', async () => {
       for (let round = 0; round < 20; round += 1) {
         const role = roleOf();
         const id = idOf(await one({ role, kind: 'k', payload: 1 }));

@@ -22,7 +22,7 @@ export const aRecord = (changes: Partial<LatestRecord> = {}): LatestRecord => ({
   ...changes,
 });
 
-/** `pass` lets time pass on the store's clock. */
+/** `pass` advances the store's clock. */
 export function latestStoreContract(
   name: string,
   store: LatestStore,
@@ -40,8 +40,8 @@ export function latestStoreContract(
     return { id: latestRecordId('consumer', key), send };
   };
 
-  void describe(`newest wins in ${name}`, () => {
-    void test('exactly one concurrent write of a revision is applied, and tokens grow', async () => {
+  void describe(`the newest-wins contract, ${name}`, () => {
+    void test('only one concurrent write to a revision is applied, and fencing tokens increase', async () => {
       const { id } = newKey();
       let revision: string | undefined;
       for (const _round of ['create', 'replace']) {
@@ -68,7 +68,7 @@ export function latestStoreContract(
       assert.deepEqual(await store.write(id, aRecord(), before?.revision), { kind: 'refused' });
     });
 
-    void test('an older version is stale, and an equal one is a duplicate or a conflict', async () => {
+    void test('an older version is stale, and an equal version is a duplicate or a conflict', async () => {
       const { send } = newKey();
       assert.equal(await send('9'), 'handled');
       assert.equal(await send('10'), 'handled');
@@ -78,7 +78,7 @@ export function latestStoreContract(
       assert.equal(await send('2030-01-01T00:00:00Z'), 'deadLetter VERSION_CONFLICT');
     });
 
-    void test('times are compared to the nanosecond, across offsets', async () => {
+    void test('timestamp versions are compared to the nanosecond, across UTC offsets', async () => {
       const { send } = newKey();
       assert.equal(await send('2030-01-01T00:00:00.000000002Z'), 'handled');
       assert.equal(await send('2030-01-01T02:00:00.000000001+02:00'), 'stale');
@@ -86,7 +86,7 @@ export function latestStoreContract(
       assert.equal(await send('2030-01-01T00:00:00.1Z'), 'handled');
     });
 
-    void test('an unusable version is a dead letter and leaves no record', async () => {
+    void test('a message with an invalid version is dead-lettered and leaves no record', async () => {
       const { id, send } = newKey();
       for (const version of ['1.5', '1e3', ' 1', '9'.repeat(41), '2030-02-30T00:00:00Z', '2030-01-01']) {
         assert.equal(await send(version), 'deadLetter SELECTOR_FAILED', version);
@@ -94,7 +94,7 @@ export function latestStoreContract(
       assert.equal(await store.read(id), undefined);
     });
 
-    void test('a failed version excludes older ones and runs again, even with repaired data', async () => {
+    void test('a failed version makes older versions stale, and can rerun with repaired data', async () => {
       const { send } = newKey();
       assert.match(await send('2', async () => retry(new Error('down'))), /^retry/);
       assert.equal(await send('1'), 'stale');
@@ -102,7 +102,7 @@ export function latestStoreContract(
       assert.equal(await send('2', undefined, 'repaired'), 'handled');
     });
 
-    void test('while a version runs, only an older one is acknowledged', async () => {
+    void test('while a version is running, older versions are acknowledged and the rest are retried', async () => {
       const { id, send } = newKey({ waitBudget: '0s' });
       await store.write(id, aRecord(), undefined);
       assert.equal(await send('4'), 'stale');
@@ -133,7 +133,7 @@ export function latestStoreContract(
       assert.equal(events.at(-1), 9);
     });
 
-    void test('a version outlives its lease, but not its retention', async () => {
+    void test('a stored version is remembered after its lease expires, but not after its retention', async () => {
       const [crashed, forgotten] = [newKey(), newKey()];
       await store.write(crashed.id, aRecord({ leaseMs: 10 }), undefined);
       await store.write(forgotten.id, aRecord({ state: 'done', retentionMs: 10 }), undefined);

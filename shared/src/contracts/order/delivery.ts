@@ -31,7 +31,7 @@ export function deliveryContract(name: string, open: () => Promise<OpenedStreams
     const numbers = async (ref: StreamRef, from: number): Promise<number[]> =>
       (await store().held(ref, from, 100)).map(({ number }) => number);
 
-    test('poison blocks its stream and a gap is passed, and a resumed stream goes on in order', async () => {
+    test('a poison message blocks its stream, which continues in order and skips a gap after resume', async () => {
       const consumer = randomUUID();
       const ran: string[] = [];
       let isBad = true;
@@ -99,7 +99,7 @@ export function deliveryContract(name: string, open: () => Promise<OpenedStreams
       await Promise.all(all.flat().map(([key, number]) => deliver(key, number)));
       await Promise.all(keys.map((key) => deliver(key, 3)));
       const sweep = processes[0]?.sweep(handler);
-      // A stream is left to the sweep where a server abandoned a call of its worker.
+      // If the server abandoned a worker's call, the sweep has to finish that stream.
       while ([...ran.values()].some((numbers) => numbers.length < 12) && clock.monotonic() < enough) {
         await sweep?.(contextOf(clock, consumer));
         await sleep(clock, 100);

@@ -35,7 +35,7 @@ export function listContract(store: () => StreamStore & StreamAdmin): void {
     return assert.fail('the list has no end');
   };
 
-  test('lists have the streams of one state, the oldest first, page by page, and count them', async () => {
+  test('list pages through the streams of one state, oldest first, and count matches it', async () => {
     const { consumer, source } = newStream();
     const now = (await store().read({ consumer, source, key: 'a' })).nowMs;
     const made: Record<string, StreamFields> = {
@@ -75,7 +75,7 @@ export function listContract(store: () => StreamStore & StreamAdmin): void {
     assert.equal((await store().read(first.ref)).version, first.version);
   });
 
-  test('many due streams come in one order whatever the pages, each once', async () => {
+  test('due streams are listed once each and in the same order for any page size', async () => {
     const { consumer, source } = newStream();
     const now = (await store().read({ consumer, source, key: 'a' })).nowMs;
     const keys = Array.from({ length: 90 }, (_, index) => `k${String(index).padStart(2, '0')}`);
@@ -86,11 +86,11 @@ export function listContract(store: () => StreamStore & StreamAdmin): void {
     assert.equal(await store().count(consumer, 'due'), 90);
   });
 
-  test('streams of all sources are listed, and streams of one key under two sources are two', async () => {
+  test('the same key under two sources is listed as two streams', async () => {
     const ref = newStream();
     const now = (await store().read(ref)).nowMs;
     const other = { ...ref, source: 'another source' };
-    // By more than a list may be behind the store’s clock.
+    // The streams are overdue by more than a list's time may lag behind the store's clock.
     await create(ref, { last: 3, readyAt: now - 12_000 });
     await create(other, { last: 7, readyAt: now - 11_000 });
     const { streams } = await store().list(ref.consumer, { state: 'due', limit: 10 });

@@ -40,13 +40,13 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
     const stateOf = async (ref: StreamRef): Promise<StreamState | undefined> =>
       (await store().read(ref)).state;
 
-    test('an absent stream has no state and no version, but the store has a time', async () => {
+    test("reading an absent stream returns the store's time, but no state or version", async () => {
       const document = await store().read(newStream());
       assert.deepEqual([document.state, document.version], [undefined, undefined]);
       assert.ok(Math.abs(document.nowMs - clock.now()) < 60_000);
     });
 
-    test('what is written comes back, over the base and field by field', async () => {
+    test('every patched field of a stream is read back, and can be cleared', async () => {
       const ref = newStream('Łódź 日本 🚀 / #');
       const fields: StreamFields = {
         last: 2 ** 53 - 1,
@@ -85,7 +85,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.notEqual(id, patch.commit);
     });
 
-    test('the base of an absent stream is written with its first patch', async () => {
+    test('the first commit of a stream writes its base state together with the patch', async () => {
       const ref = newStream();
       const base = { ...freshStream(40), epoch: 'e', skipped: [{ from: 1, to: 39 }], opening: 50 };
       await commit(ref, undefined, { attempts: 1 }, {}, base);
@@ -94,7 +94,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual(found, wanted);
     });
 
-    test('hold creates messages at any version, and counts each of them once', async (context) => {
+    test('hold adds messages without a version check, and counts each message once', async (context) => {
       const { hold } = store();
       if (hold === undefined) return context.skip('the store has no hold method');
       const ref = newStream();
@@ -131,7 +131,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       );
     });
 
-    test('a lease ends its length after the commit, on the clock that reads are judged by', async () => {
+    test('a lease expires its length after the commit, by the clock that reads report', async () => {
       const ref = newStream();
       const sent = await store().read(ref);
       const version = await commit(ref, undefined, { lease: LEASE });
@@ -148,7 +148,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await stateOf(ref))?.lease, null);
     });
 
-    test('versions grow with every commit, are the update time in microseconds, and guard every commit', async () => {
+    test('each commit checks the version and returns a greater one, the update time in microseconds', async () => {
       const ref = newStream();
       const first = await commit(ref, undefined, { last: 1 });
       const second = await commit(ref, first, { held: 1 }, { create: [heldAs(3)] });
@@ -161,7 +161,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual(await numbers(ref), []);
     });
 
-    test('a commit whose message exists is refused as a whole', async () => {
+    test('a commit that creates an existing held message is rejected entirely', async () => {
       const ref = newStream();
       const version = await commit(ref, undefined, { held: 2 }, { create: [heldAs(3), heldAs(5)] });
       const change = { create: [heldAs(4), heldAs(5)], remove: [3] };
@@ -170,7 +170,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await store().read(ref)).version, version);
     });
 
-    test('a hold and a removal that leave as many held still advance the version', async () => {
+    test('a commit advances the version even if the held count stays the same', async () => {
       const ref = newStream();
       let version = await commit(ref, undefined, { held: 1 }, { create: [heldAs(2)] });
       for (let number = 3; number < 6; number += 1) {
@@ -182,7 +182,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       }
     });
 
-    test('B47: of sixteen parallel commits on one version exactly one is applied, absent or not', async () => {
+    test('B47: only one of sixteen parallel commits to the same version is applied', async () => {
       const ref = newStream();
       for (const round of [0, 1]) {
         const { version } = await store().read(ref);
@@ -197,7 +197,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       }
     });
 
-    test('B25: a held message keeps every byte and attribute, and what is in the payload store its reference', async () => {
+    test('B25: a held message keeps its bytes, its attributes and its payload reference', async () => {
       const ref = newStream();
       const datas = [Buffer.from([0, 255, 0xfe]), Buffer.alloc(0), Buffer.from([31, 139, 8, 0])];
       let version: string | undefined;
@@ -220,14 +220,14 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual([large?.payload, large?.message.length], [payload, 0]);
     });
 
-    test('the largest message that may be held can be held', async () => {
+    test('a message of exactly maxHeldBytes can be held', async () => {
       const ref = newStream();
       const message = Buffer.alloc(store().maxHeldBytes, 1);
       await commit(ref, undefined, {}, { create: [{ ...heldAs(1), source: 's'.repeat(300), message }] });
       assert.equal((await store().held(ref, 1, 1))[0]?.message.length, store().maxHeldBytes);
     });
 
-    test('held messages come in the order of their numbers, from one on, up to a limit, of their stream alone', async () => {
+    test("held returns one stream's messages in sequence order, from a start number up to a limit", async () => {
       const ref = newStream();
       const all = [10, 9, 100, 2, 2 ** 53 - 1];
       await commit(ref, undefined, { held: 5 }, { create: all.map(heldAs) });
@@ -245,7 +245,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual([await store().countHeld(ref), await store().countHeld(newStream())], [5, 0]);
     });
 
-    test('a transaction reads the document and what is held, and commits all of it or nothing', async () => {
+    test('a transaction reads the stream and its held messages, and commits atomically', async () => {
       const ref = newStream();
       const made = await store().transact(ref, async ({ read, held, commit: write }) => {
         const { state, version, nowMs } = await read();
@@ -269,7 +269,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual([(await stateOf(ref))?.last, await numbers(ref)], [6, []]);
     });
 
-    test('a transaction that creates what exists is not applied, and one whose work rejects writes nothing', async () => {
+    test('a transaction writes nothing if it creates an existing message or its work throws', async () => {
       const ref = newStream();
       const version = await commit(ref, undefined, { held: 1 }, { create: [heldAs(5)] });
       const twice = await store().transact(ref, async ({ read, commit: write }) => {
@@ -287,7 +287,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual([(await store().read(ref)).version, await numbers(ref)], [version, [5]]);
     });
 
-    test('transactions that contend for a stream queue up: none loses an update', async () => {
+    test('concurrent transactions on one stream lose no update', async () => {
       const ref = newStream();
       await commit(ref, undefined, { attempts: 0 });
       const outcomes = await Promise.allSettled(
@@ -303,9 +303,9 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await stateOf(ref))?.attempts, committed);
     });
 
-    test('nothing that a transaction has read changes before its commit, held messages included', async () => {
-      // A transaction releases the stream if nothing is held; a commit holds only while the stream is not released.
-      // Some servers let the loser wait for seconds: then fewer rounds are enough.
+    test("a stream and its held messages cannot change between a transaction's read and its commit", async () => {
+      // The transaction releases the stream if nothing is held, and races with a commit that holds a message. Some
+      // servers make the loser wait for seconds, so the rounds have a time limit.
       const enough = clock.monotonic() + 4_000;
       for (let round = 0; round < 12 && (round === 0 || clock.monotonic() < enough); round += 1) {
         const ref = newStream();

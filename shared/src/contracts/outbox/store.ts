@@ -42,7 +42,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(ref !== undefined);
       return ref;
     };
-    /** Page by page, each shard longest due first. */
+    /** Returns all pending rows, and asserts that each shard pages them in order of due time. */
     const pendingRows = async (limit: number): Promise<PendingRow[]> => {
       const { store } = opened;
       const shards = Array.from({ length: store.shards }, async (_, shard) => {
@@ -70,7 +70,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       return fresh[0]?.id ?? '';
     };
 
-    test('numbers of a key begin at 1, follow each other, and each row names the one before it', async () => {
+    test("a key's sequence numbers start at 1, and each row names its predecessor", async () => {
       const key = `${randomUUID()} / Łódź`;
       assert.deepEqual((await add(['a'], { sequenceKey: key })).numbers, [1]);
       assert.deepEqual((await add(['b', 'c'], { sequenceKey: key })).numbers, [2, 3]);
@@ -95,9 +95,9 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('a read with maxBytes returns the first rows in order, and never stops before that size', async () => {
+    test('a read with maxBytes returns rows in order until it reaches that size or the row limit', async () => {
       const { store } = opened;
-      // More than nine rows, so that the order of numbers differs from their order as text.
+      // Use more than nine rows, so that numeric order differs from string order.
       const texts = Array.from({ length: 12 }, (_, n) => 'x'.repeat(n % 3 === 1 ? 5_000 : n + 1));
       const key = randomUUID();
       await add(texts, { sequenceKey: key });
@@ -135,7 +135,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       await store.remove(idsOf(group));
     });
 
-    test('a transaction that is rolled back leaves no row and takes no number', async () => {
+    test('a rolled-back transaction leaves no row and uses no sequence number', async () => {
       const key = randomUUID();
       const given = opened.transact(async (transaction) => {
         (await outbox(opened.store).reserve(transaction, { sequenceKey: key })).add(message('a'));
@@ -145,7 +145,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.deepEqual((await add(['b'], { sequenceKey: key })).numbers, [1]);
     });
 
-    test('B3: a call that is committed already has its numbers, and adds nothing', async () => {
+    test('B3: repeating a committed call returns the same sequence numbers and adds no rows', async () => {
       const key = randomUUID();
       const first = await add(['a', 'b'], { sequenceKey: key, id: 'order 42' });
       const again = await add(['a', 'b'], { sequenceKey: key, id: 'order 42' });
@@ -157,7 +157,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal((await add(['a'], { id: unordered })).isRepeat, true);
     });
 
-    test('transactions of one key at the same time leave no number out and use none twice', async () => {
+    test('concurrent transactions on one key get consecutive, distinct sequence numbers', async () => {
       const key = randomUUID();
       const added = await Promise.all(
         ['a', 'b', 'c', 'd'].map((text) => add([text, text], { sequenceKey: key })),
@@ -171,7 +171,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('a stream is written under its version alone, together with its rows', async () => {
+    test('writeStream checks the version, and updates the stream and its rows together', async () => {
       const { store } = opened;
       const key = randomUUID();
       await add(['a', 'b'], { sequenceKey: key });
@@ -209,7 +209,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('B2: pending rows come longest due first, page by page to the end, also rows of one commit', async () => {
+    test('B2: pending rows are paged completely in due order, including rows of the same commit', async () => {
       const { store } = opened;
       const key = randomUUID();
       await add(['a', 'b', 'c'], { sequenceKey: key });
@@ -219,7 +219,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal(new Set(all.map(({ id }) => id)).size, all.length);
       assert.deepEqual(new Set(mine.map(({ place }) => place?.number)), new Set([1, 2, 3, 4]));
       assert.equal(mine.length, 4);
-      // Of one stream in one shard; from a time on as well as from the first.
+      // A stream's rows are in one shard, and a read can start at a given due time.
       const latest = Math.max(...mine.map(({ dueMs }) => dueMs));
       const shards = Array.from({ length: store.shards }, (_, shard) => shard);
       const pages = await Promise.all(shards.map((shard) => store.pending(shard, latest, undefined, 100)));
@@ -232,7 +232,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(!(await pendingRows(3)).some(({ place }) => place?.key === key));
     });
 
-    test('B1: the bound is kept and never moves back', async () => {
+    test('B1: raiseBound stores the bound and never lowers it', async () => {
       const { store } = opened;
       assert.equal(await store.bound(), 0);
       for (const [raised, expected] of [
@@ -245,7 +245,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       }
     });
 
-    test('B37: a row without order is leased to one, and marked whichever process has it', async () => {
+    test('B37: an unordered row is leased to one owner, but any process can mark it as sent', async () => {
       const { store } = opened;
       const id = await rowIdOf(randomUUID());
       const mine = await store.claim(id, 'me', 60_000);
@@ -258,7 +258,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(!(await pendingRows(100)).some((row) => row.id === id));
     });
 
-    test('a row that is looked at says whose it is, and its writer’s lease alone can be taken over', async () => {
+    test("a writer's lease on a row is reported, and only that lease can be taken over early", async () => {
       const { store } = opened;
       const bytes = encodeMessage({
         ...message('a'),
@@ -293,7 +293,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal(await store.look('no such row'), undefined);
     });
 
-    test('a lease that is over is taken, and its former owner puts nothing off', async () => {
+    test('an expired row lease can be taken over, and its former owner cannot reschedule the row', async () => {
       const { store } = opened;
       const id = await rowIdOf(randomUUID());
       const mine = await store.claim(id, 'me', 0);
@@ -303,7 +303,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal((await store.claim(id, 'me', 0))?.attempts, 0);
     });
 
-    test('a row that failed waits for its time, or for an operator', async () => {
+    test('a failed row waits for its retry time, or for reopen if it failed permanently', async () => {
       const { store } = opened;
       const id = await rowIdOf(randomUUID());
       const first = await store.claim(id, 'me', 60_000);
@@ -324,7 +324,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.equal((await store.claim(other, 'me', 60_000))?.row.id, other);
     });
 
-    test('rows hold full names, whatever their writer called the topic', async () => {
+    test('rows store full topic names, even if the writer passed a topic ID', async () => {
       const key = randomUUID();
       await opened.transact(async (transaction) => {
         const slot = await outbox(opened.store).reserve(transaction, { sequenceKey: key });
@@ -344,7 +344,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('rows that are parked are selected no more; their stream is, when it is due, until it is over', async () => {
+    test('parked rows are not pending, but their stream is pending while it is due', async () => {
       const { store } = opened;
       const key = randomUUID();
       await add(['a', 'b', 'c'], { sequenceKey: key });
@@ -379,7 +379,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.deepEqual([await mine(), (await store.readStream(ref)).state?.parkedMs], [[], undefined]);
     });
 
-    test('a row that is rescheduled comes after the others, and so does one that cannot be used', async () => {
+    test('a rescheduled or deferred row is not pending before its new due time', async () => {
       const { store } = opened;
       const id = await rowIdOf(randomUUID());
       const claimed = await store.claim(id, 'me', 60_000);
@@ -403,7 +403,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('of a group the first row is selected, leased for all, found by name, and replaced by the next', async () => {
+    test('only the first row of a group is pending and leased, until the next row replaces it', async () => {
       const { store } = opened;
       const name = `${randomUUID()}.w`;
       const group = ['a', 'b', 'c'].map((text, n): Row => {
@@ -418,7 +418,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       const idOf = (n: number): string => `${name}.${n}`;
       const lease = { owner: 'writer', leaseMs: 60_000 };
       await opened.transact(async (transaction) => {
-        // As a client wants it: a read before the first write.
+        // The client requires a read before the first write.
         await store.readSlot(transaction, idOf(0), undefined);
         store.writeSlot(transaction, { rows: group, lease });
       });

@@ -13,11 +13,11 @@ import {
 
 export type PayloadStoreUnderTest = Readonly<{
   store: PayloadStore;
-  /** The time that the store goes by, in milliseconds since the epoch. */
+  /** Returns the store's time, in milliseconds since the epoch. */
   now(): number;
-  /** Moves it. */
+  /** Advances the store's clock. */
   pass(milliseconds: number): void;
-  /** Bytes of content that are kept, whether they can be had or not. */
+  /** Returns the size of all stored content, including content that is no longer readable. */
   storedBytes(): Promise<number>;
   close(): Promise<void>;
 }>;
@@ -26,7 +26,7 @@ const DAY_MS = 86_400_000;
 const signal = new AbortController().signal;
 const code = (name: string) => ({ code: name });
 
-/** Bytes that are no UTF-8, and that differ from place to place, so that chunks in another order are seen. */
+/** Returns invalid UTF-8 whose bytes vary by position, so that reordered chunks are detected. */
 export function bytesOf(length: number): Buffer {
   const bytes = Buffer.alloc(length, Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]));
   for (let at = 0; at + 4 <= length; at += 1_000) bytes.writeUInt32LE(at, at);
@@ -46,13 +46,13 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
     const put = (content: Uint8Array, neededInMs = 0, owner: string = randomUUID()): Promise<PayloadRef> =>
       store.put(owner, content, subject.now() + neededInMs);
 
-    /** What earlier tests have marked as done is gone. */
+    /** Deletes the payloads that earlier tests marked as done. */
     const settled = async (): Promise<void> => {
       subject.pass(GRACE_MS + 1);
       await store.sweep({ signal });
     };
 
-    test('every byte comes back, whatever the length', async () => {
+    test('get returns the exact bytes of a payload of any length', async () => {
       for (const length of [0, 1, 900_000, 900_001, 7_200_000, 10_150_000]) {
         const content = bytesOf(length);
         const ref = await put(content);
@@ -64,13 +64,13 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       }
     });
 
-    test('a view into a larger buffer is stored as the view', async () => {
+    test('put stores only the viewed part of a larger buffer', async () => {
       const larger = bytesOf(2_000_000);
       const ref = await put(larger.subarray(500_000, 1_500_000));
       assert.ok(larger.subarray(500_000, 1_500_000).equals(await store.get(ref)));
     });
 
-    test('the same owner and content give the same ref, also at the same time; others never share one', async () => {
+    test('put returns the same ref only for the same owner and content, even concurrently', async () => {
       const [owner, content] = [randomUUID(), bytesOf(2_000)];
       const refs = await Promise.all([
         put(content, 0, owner),
@@ -87,14 +87,14 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       assert.equal((await store.get(changed)).length, 2_001);
     });
 
-    test('what is not there is missing, what is not what the ref says is damaged', async () => {
+    test('get rejects an unknown ID as missing, and a wrong digest or size as damaged', async () => {
       const ref = await put(bytesOf(2_000));
       await assert.rejects(store.get({ ...ref, id: hashOf('nowhere') }), code('PAYLOAD_MISSING'));
       await assert.rejects(store.get({ ...ref, digest: hashOf('other') }), code('PAYLOAD_DAMAGED'));
       await assert.rejects(store.get({ ...ref, bytes: 1_999 }), code('PAYLOAD_DAMAGED'));
     });
 
-    test('done differs from missing, also once the content is gone; done twice is as once', async () => {
+    test('a done payload is reported as done, not missing, even after its content is deleted', async () => {
       await settled();
       const ref = await put(bytesOf(1_000_000), 10 * DAY_MS);
       const kept = await subject.storedBytes();
@@ -117,9 +117,9 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       await assert.rejects(store.get(ref), code('PAYLOAD_MISSING'));
     });
 
-    test('what is put again after it was done is there again, whether its content was still there or not', async () => {
+    test('a payload that is put again after done is readable, whether or not it was swept', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000_000)];
-      // Another process may be behind: the mark counts, not the time.
+      // The negative value simulates a process whose clock is behind. The done mark must decide, not the time.
       for (const pause of [-2_000, 0, GRACE_MS + 1, KEEP_MS + GRACE_MS + 1]) {
         const ref = await put(content, 0, owner);
         assert.ok(content.equals(await store.get(ref)), `after ${pause} ms`);
@@ -131,7 +131,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       }
     });
 
-    test('the sweep leaves what is needed, and ends what was never asked for', async () => {
+    test('the sweep keeps a payload while it is needed, and deletes it after it expires unread', async () => {
       const near = await put(bytesOf(1_000));
       const far = await put(bytesOf(1_001), 3_650 * DAY_MS);
       subject.pass(KEEP_MS - 1);
@@ -150,7 +150,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       assert.equal(await subject.storedBytes(), 0);
     });
 
-    test('a repeat for a later time keeps it for longer', async () => {
+    test('putting a payload again with a later due time extends its retention', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000)];
       const ref = await put(content, 0, owner);
       await put(content, 100 * DAY_MS, owner);
@@ -159,7 +159,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       assert.ok(content.equals(await store.get(ref)));
     });
 
-    test('many expired payloads are removed in one sweep, and none beside them', async () => {
+    test('one sweep deletes many done payloads and keeps the live payload', async () => {
       await settled();
       const before = await subject.storedBytes();
       const refs = await Promise.all(Array.from({ length: 105 }, (_, n) => put(bytesOf(100 + n))));

@@ -91,7 +91,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       caused.map((node) => shape(node)),
     ];
 
-    test('what a handler publishes names its action and its cause', async () => {
+    test("a handler's published messages carry correlationId and causationId", async () => {
       const { deliver, placed, posted, id } = scene();
       assert.equal(await deliver(placed), 'handled');
       const [reserved] = posted;
@@ -105,7 +105,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       );
     });
 
-    test('what was handled is a tree, and a copy is in it once', async () => {
+    test('a trace is a tree of the handled messages, in which a duplicate appears once', async () => {
       const { deliver, placed, posted, id, traces } = scene();
       await deliver(placed);
       assert.equal(await deliver(placed), 'duplicate');
@@ -124,7 +124,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       assert.equal(await traces.of('no such action'), undefined);
     });
 
-    test('any text can identify an action or a message, and similar texts have separate traces', async () => {
+    test('any string can be a correlation or message ID, and similar strings have separate traces', async () => {
       const { traces } = ground;
       const prefix = randomUUID();
       for (const text of UNUSUAL_TEXTS) {
@@ -148,7 +148,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       }
     });
 
-    test('S4: a compensating event that overtakes its event leaves a tombstone', async () => {
+    test("S4: a compensating event that arrives first prevents the original event's effect", async () => {
       const { deliver, placed, cancelled, posted, id, stock, traces } = scene();
       await deliver(cancelled);
       assert.equal(await deliver(placed), 'handled');
@@ -156,7 +156,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       assert.equal((await traces.of(id))?.end, 'compensated');
     });
 
-    test('S3: a compensating event takes back what was done, once', async () => {
+    test('S3: a compensating event undoes a completed step once', async () => {
       const { deliver, placed, cancelled, stock } = scene();
       await deliver(placed);
       assert.equal(await stock(), 1);
@@ -169,7 +169,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       assert.equal(await stock(), 0);
     });
 
-    test('an action without an end is found by its age, and one with an end is not', async () => {
+    test('open lists only unfinished traces that are older than olderThan', async () => {
       const stuck = scene();
       const whole = scene();
       const { traces } = stuck;
@@ -195,7 +195,7 @@ export function choreographyContract<Tx>(name: string, start: () => Promise<Grou
       assert.deepEqual((await traces.open({ olderThan: '1h' })).open, []);
     });
 
-    test('a handler that fails leaves no trace, and nothing begins by it', async () => {
+    test('a handler that throws records no trace', async () => {
       const id = randomUUID();
       const own = correlated({ traces: ground.traces })(async () => {
         throw new Error('down');

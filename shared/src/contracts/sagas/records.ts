@@ -10,10 +10,10 @@ import { UNUSUAL_TEXTS } from './unusual-text.ts';
 export type RecordsUnderTest<Tx> = Readonly<{
   records: StepRecords<Tx>;
   inbox: InboxStore<Tx>;
-  /** Of a handler's own, beside the records. */
+  /** Reads a handler's own document, which is separate from the step records. */
   get(transaction: Tx, id: string): Promise<number>;
   set(transaction: Tx, id: string, value: number): void;
-  /** What is committed; 0 where there is nothing. */
+  /** Returns the committed value, or 0 if there is none. */
   read(id: string): Promise<number>;
   plantUnrecognised?(ref: StepRef): Promise<void>;
   close(): Promise<void>;
@@ -59,7 +59,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
         assert.equal(await look({ ...ref, [name]: randomUUID() }), undefined);
     });
 
-    test('any text can identify a record or be its code, and similar texts have separate records', async () => {
+    test("any string can be a record's ID or code, and similar strings have separate records", async () => {
       const prefix = randomUUID();
       for (const text of UNUSUAL_TEXTS) {
         const ref = { consumer: text, saga: text, id: prefix + text, step: text };
@@ -75,7 +75,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       }
     });
 
-    test('what replaces a record leaves nothing of it behind', async () => {
+    test('replacing a record removes all of its old fields', async () => {
       const { ref } = aRecord();
       for (const record of [aRecord({ ref, state: 'started', body: '1' }), aRecord({ ref, state: 'done' })]) {
         await records.change(ref, () => ({ answer: 'ok', record }));
@@ -83,7 +83,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       }
     });
 
-    test('of sixteen rules at once each sees what the others left', async () => {
+    test('sixteen concurrent changes to one record lose no update', async () => {
       const { ref } = aRecord();
       const answers = await Promise.all(
         Array.from({ length: 16 }, () =>
@@ -100,7 +100,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.ok(Number((await look(ref))?.reply) >= counted.length);
     });
 
-    test('the writes of a handler are made where they are kept, and dropped where they are not, or it throws', async () => {
+    test("buffered applies a handler's writes only if it returns isKept and does not throw", async () => {
       const [kept, dropped, thrown] = [randomUUID(), randomUUID(), randomUUID()];
       await inTransaction(subject.inbox, async (transaction) => {
         const drops = records.buffered(transaction, async (own) => {
@@ -122,7 +122,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.deepEqual(await Promise.all([kept, dropped, thrown].map((id) => subject.read(id))), [1, 0, 0]);
     });
 
-    test('a commit has nothing of a handler whose writes were dropped, and all that was written beside it', async () => {
+    test("dropping a handler's buffered writes keeps the transaction's other writes", async () => {
       const [before, dropped] = [randomUUID(), randomUUID()];
       const record = aRecord();
       await inTransaction(subject.inbox, async (transaction) => {
@@ -137,7 +137,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.deepEqual(await look(record.ref), record);
     });
 
-    test('a handler that reads after it has written fares as in any transaction of the store', async () => {
+    test('a read after a write behaves the same in buffered as in a plain transaction', async () => {
       const reading = async (transaction: Tx): Promise<number> => {
         const id = randomUUID();
         subject.set(transaction, id, 1);
@@ -151,7 +151,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.equal(await buffered, await fares(reading));
     });
 
-    test('a record that is not ours is refused whole', async (t) => {
+    test('an unrecognised record is rejected with UNREADABLE_STEP', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('nothing else writes there');
       const { ref } = aRecord();
       await subject.plantUnrecognised(ref);
