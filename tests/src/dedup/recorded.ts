@@ -1,21 +1,21 @@
 /**
- * What a store really holds, as seen from the store itself and on its clock: which owner has the live claim on a key,
- * and whether the key was ever done. What a run believes is held against this.
+ * Records a store's actual state, on the store's clock: which owner has the live claim on a key, and whether the key
+ * was ever completed. The invariants compare each run's view with this record.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import type { ClaimDocuments, ClaimWrite, Written } from '#shared/dedup/document-claims.ts';
 
 export type Recorded = Readonly<{
-  /** The owner whose lease on the key is running now. */
+  /** Returns the owner of the key's unexpired lease. */
   holderOf(key: string): string | undefined;
-  /** Whose claim had the token. */
+  /** Returns the owner of the claim that had this fencing token. */
   ownerOf(key: string, token: string): string | undefined;
   wasDone(key: string): boolean;
 }>;
 
 type Claim = { owner: string; sinceMs: number; leaseMs: number };
 
-/** Faults belong around it: it must see what arrives. */
+/** Wrap fault injection around this store, so that it records only the requests that arrive. */
 export function recorded(
   inner: ClaimDocuments,
   clock: Clock,

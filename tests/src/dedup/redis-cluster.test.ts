@@ -51,7 +51,7 @@ if (!hasRedisServer()) {
       }
     };
 
-    test('B44: every script has one key, wherever its slot is; the keys are on all three masters', () =>
+    test('B44: deduplication works with keys spread over all three masters', () =>
       withCluster(async ({ ports, connect }) => {
         const cluster = connect();
         try {
@@ -77,7 +77,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('B44: a slot that moves to another master costs neither a claim nor an error', () =>
+    test('B44: a claim survives the migration of its slot to another master', () =>
       withCluster(async ({ ports, connect }) => {
         const cluster = connect();
         const nodes = ports.map((port) => new Redis(port, '127.0.0.1'));
@@ -96,7 +96,7 @@ if (!hasRedisServer()) {
           await tell(to, 'IMPORTING', ids[from]);
           await tell(from, 'MIGRATING', ids[to]);
           await nodes[from]!.migrate('127.0.0.1', ports[to]!, key, 0, 5_000);
-          // In between the old master asks to ask the new one, which does not know the script.
+          // During the migration, the old master redirects to the new master, which has not loaded the script yet.
           assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'inProgress');
           for (const index of [to, from]) await tell(index, 'NODE', ids[to]);
           assert.equal(await store.complete(held), 'completed');

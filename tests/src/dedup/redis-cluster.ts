@@ -1,6 +1,6 @@
 /**
- * A Redis cluster for tests: three masters on the loopback interface with a third of the slots each, introduced to one
- * another by commands. It saves nothing, and is ended by its own process IDs.
+ * A Redis cluster for tests: three masters on the loopback interface, each with a third of the slots, joined with
+ * CLUSTER MEET. It has no persistence, and is stopped by its process IDs.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
@@ -57,7 +57,7 @@ export async function startRedisCluster(): Promise<RunningCluster> {
 }
 
 async function giveSlots(client: Redis, index: number): Promise<void> {
-  // Of their own epochs, so that they need not decide which of them is older.
+  // Gives each master a different epoch, so that they have no epoch collision to resolve.
   await client.call('CLUSTER', 'SET-CONFIG-EPOCH', String(index + 1));
   const first = Math.ceil((index * SLOTS) / MASTERS);
   const last = Math.ceil(((index + 1) * SLOTS) / MASTERS) - 1;

@@ -1,4 +1,7 @@
-/** The connection of the functions and Desk against real servers: silent sockets, and a three-node cluster. */
+/**
+ * Tests the Redis connection of the functions and Desk against real servers: unresponsive sockets and a three-node
+ * cluster.
+ */
 import assert from 'node:assert/strict';
 import { after, before, suite, type TestContext, test } from 'node:test';
 import { Redis } from 'ioredis';
@@ -30,8 +33,8 @@ async function canClaim(store: ClaimStore): Promise<boolean> {
   return claims.every(({ status }) => status === 'fulfilled');
 }
 
-suite('a silent connection', { skip }, () => {
-  test('is replaced, also if the next one is silent from its handshake on', async (t) => {
+suite('an unresponsive Redis connection', { skip }, () => {
+  test('is replaced, even if the next connection hangs during its handshake', async (t) => {
     const server = await startRedis();
     t.after(server.close);
     const proxy = await startSilenceableProxy(t, server.port);
@@ -45,7 +48,7 @@ suite('a silent connection', { skip }, () => {
     await until(() => canClaim(store), 'claims succeed again');
   });
 
-  test('of the caller’s own client gives an error that names socketTimeout', async (t) => {
+  test('fails with an error that recommends socketTimeout if the caller supplied the client', async (t) => {
     const server = await startRedis();
     t.after(server.close);
     const proxy = await startSilenceableProxy(t, server.port);
@@ -90,7 +93,7 @@ suite('a URL that names one node of a three-node cluster', { skip }, () => {
     for (const node of nodes) assert.ok((await node.dbsize()) > 200);
   });
 
-  test('Desk reads claims on every node, and the settings of the worst node', async (t) => {
+  test('Desk reads claims on every node and reports the least safe memory settings', async (t) => {
     const client = cluster.connect();
     t.after(() => client.disconnect());
     const desk = openRedis(url(), systemClock());

@@ -1,7 +1,4 @@
-/**
- * What is stored in Redis and sent to it: short records and what can be read from them, and calls that are sent
- * together.
- */
+/** Tests the compact encoding of Redis records and the batching of calls. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { describe, test } from 'node:test';
@@ -22,10 +19,13 @@ const hashed = (fields: Parameters<typeof request>[0] = {}) => {
   return request({ ...asked, key: hashOf(asked.key), fingerprint: hashOf(asked.fingerprint) });
 };
 
-/** What comes back in a claim is one already. */
+/** Hashes `text` unless it is already a hash, as the values in a returned claim are. */
 const hashOnce = (text: string): string => (/^[\w-]{43}$/.test(text) ? text : hashOf(text));
 
-/** As the middleware asks: key and fingerprint are hashes. Answers are given under the contract's short names. */
+/**
+ * Hashes keys and fingerprints as the middleware does, and maps returned fingerprints back to the contract's short
+ * names.
+ */
 function withHashes(inner: ClaimStore): ClaimStore {
   const known = new Map<string, string>();
   const names = (answer: ClaimAnswer): ClaimAnswer => {
@@ -86,7 +86,7 @@ if (!hasRedisServer()) {
       ['text', 'a b\nc ł', 20],
       ['nothing', '', 12],
     ] as const) {
-      test(`${what} comes back whole from ${bytes} bytes, and other data is a conflict`, () =>
+      test(`a message ID that is ${what} round-trips through a record of ${bytes} bytes`, () =>
         withStore(async (redis, store) => {
           const first = hashed({ messageId });
           assert.equal(await store.complete((await claimed(store, first)).held), 'completed');
@@ -100,7 +100,7 @@ if (!hasRedisServer()) {
         }));
     }
 
-    test('a completion that comes twice is the same one; that of an earlier claim is stolen', () =>
+    test("complete is idempotent, and returns 'stolen' for a claim that was taken over", () =>
       withStore(async (redis, store) => {
         const asked = hashed({ messageId: randomUUID() });
         const first = await claimed(store, asked);
@@ -111,7 +111,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(first.held), 'stolen');
       }));
 
-    test('a completed record is a duplicate with the prefix of either release', () =>
+    test('a completed record is a duplicate with either the 1d or the 2d prefix', () =>
       withStore(async (redis, store) => {
         for (const prefix of ['1d', '2d']) {
           const asked = request({ fingerprint: 'A' });
@@ -124,7 +124,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('a record with a prefix that no release writes is unrecognised and is not changed', () =>
+    test('a record with an unknown prefix is unrecognised and is not changed', () =>
       withStore(async (redis, store) => {
         for (const value of ['1cX 17 A 7', '3dX 17 A a 7']) {
           const asked = hashed();
@@ -148,7 +148,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('calls of one turn are sent together, each with its own answer', () =>
+    test('calls in one event loop turn are batched, and each gets its own result', () =>
       withStore(async (redis, store) => {
         const asked = Array.from({ length: 70 }, () => hashed());
         await store.claim(hashed());
@@ -167,16 +167,16 @@ if (!hasRedisServer()) {
         for (const [index, answer] of again.entries()) {
           if (index === 3) continue;
           assert.ok(answer.kind === 'duplicate', `${index} is ${answer.kind}`);
-          // The claim that another owner completed has its own ID as well: each record is under its own key.
+          // Each record has its own message ID, including the record that another owner completed.
           assert.equal(answer.messageId, asked[index]?.messageId);
         }
       }));
 
-    test('where the keys of one command must share a slot, they are sent one by one from then on', () =>
+    test('stops batching calls after a CROSSSLOT error', () =>
       withStore(async (redis, store) => {
         await store.claim(hashed());
         let refused = 0;
-        // As a cluster behind a proxy answers.
+        // Simulates the response of a cluster behind a proxy.
         const proxied = new Proxy(redis, {
           get(target, name) {
             if (name !== 'evalsha') return Reflect.get(target, name, target) as unknown;
@@ -197,7 +197,7 @@ if (!hasRedisServer()) {
         assert.equal(refused, 1);
       }));
 
-    test('calls that were sent together fail together, each with an error of its own', () =>
+    test('a failed batch rejects each call with a separate error object', () =>
       withStore(async (redis, store) => {
         await redis.config('SET', 'maxmemory', '1');
         const results = await Promise.allSettled([store.claim(hashed()), store.claim(hashed())]);

@@ -1,5 +1,6 @@
 /**
- * A real Redis server for tests: on a free port of the loopback interface, saving nothing, ended by its own process ID.
+ * Starts a real Redis server for tests on a free loopback port. It has no persistence, and is stopped by its process
+ * ID.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -22,8 +22,8 @@ function connect(server: RunningRedis): Redis {
 }
 
 /**
- * A server, a client and a store for one test. A call of `store` is waited for: on a busy machine an answer is late
- * although the server is there. `hasty` is for a server that gives none.
+ * Provides a server, a client and two stores for one test. `store` has a long call timeout, because a busy machine can
+ * delay responses. `hasty` has a short timeout, for a server that does not respond.
  */
 async function withRedis(
   run: (parts: { server: RunningRedis; redis: Redis; store: ClaimStore; hasty: ClaimStore }) => Promise<void>,
@@ -77,7 +77,7 @@ if (!hasRedisServer()) {
   });
 
   describe('claims in Redis', () => {
-    test('O8: a claim sent twice by the client is claimed once, and keeps its expiry', () =>
+    test('O8: a claim that the client sends twice is adopted and keeps its expiry', () =>
       withRedis(async ({ redis, store }) => {
         const asked = request({ leaseMs: 60_000 });
         await claimed(store, asked);
@@ -86,7 +86,7 @@ if (!hasRedisServer()) {
         assert.ok((await redis.pttl(recordKey(PREFIX, asked.key))) <= LINGER_MS + 5_000);
       }));
 
-    test('keeps a key for the lease and a quarter of an hour, then for the retention, in one short value', () =>
+    test('a key expires 15 minutes after its lease, or after the retention period once completed', () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request({ leaseMs: 30_000, retentionMs: 600_000 }));
         const key = recordKey(PREFIX, held.request.key);
@@ -100,7 +100,7 @@ if (!hasRedisServer()) {
         assert.equal(await redis.dbsize(), 1);
       }));
 
-    test('a delivery that takes a claim over has a greater token, even where the server’s clock went back', () =>
+    test("a takeover gets a higher fencing token, even if the server's clock went back", () =>
       withRedis(async ({ redis, store }) => {
         const { key } = request();
         const ahead = '9007199254740000';
@@ -110,7 +110,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(next.held), 'completed');
       }));
 
-    test('a claim that ran out, and was another’s, does not keep finished work from being recorded', () =>
+    test("complete succeeds if another owner's claim on the key has expired", () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await redis.set(recordKey(PREFIX, held.request.key), '2cother 1', 'PX', LINGER_MS);
@@ -118,7 +118,7 @@ if (!hasRedisServer()) {
         assert.equal((await store.claim(request({ key: held.request.key }))).kind, 'duplicate');
       }));
 
-    test('a renewal that comes after the lease revives nothing', () =>
+    test("a renewal after the lease has expired returns 'lost'", () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await redis.pexpire(recordKey(PREFIX, held.request.key), LINGER_MS - 1);
@@ -126,7 +126,7 @@ if (!hasRedisServer()) {
         assert.equal((await claimed(store, request({ key: held.request.key }))).recovered, true);
       }));
 
-    test('a message ID with spaces and line breaks comes back whole', () =>
+    test('a message ID with spaces and line breaks is returned unchanged', () =>
       withRedis(async ({ store }) => {
         const messageId = 'a b\nc d';
         const { held } = await claimed(store, request({ messageId }));
@@ -135,7 +135,7 @@ if (!hasRedisServer()) {
         assert.deepEqual(answer, { kind: 'duplicate', fingerprint: 'A', messageId });
       }));
 
-    test('one command a call once the server knows the scripts, and it learns them again after a flush', () =>
+    test('sends one EVALSHA per call, and reloads the scripts after SCRIPT FLUSH', () =>
       withRedis(async ({ redis, store }) => {
         const cycle = async (): Promise<void> => {
           await store.complete((await claimed(store, request())).held);
@@ -153,7 +153,7 @@ if (!hasRedisServer()) {
         await cycle();
       }));
 
-    test('B36: a server that is gone is unavailable within the bound, and nothing is queued for later', () =>
+    test('B36: calls time out while the server is down, and are not sent after it restarts', () =>
       withRedis(async ({ server, redis, store, hasty }) => {
         const { held } = await claimed(store, request());
         await server.close();
@@ -166,16 +166,16 @@ if (!hasRedisServer()) {
         assert.ok((await turnsDuring(both)) < 3_000);
         const again = await startRedis(server.port);
         try {
-          // The claim that failed was not sent late: the key is free for another owner.
+          // The failed claim was not sent after the reconnect, so the key is free for another owner.
           assert.equal((await claimed(store, request({ key: asked.key }))).adopted, false);
-          // The lost record of a finished message is written anew.
+          // Completing the message recreates its lost record.
           assert.equal(await store.complete(held), 'completed');
         } finally {
           await again.close();
         }
       }));
 
-    test('a burst of calls without a connection leaves no listener for each, and all get one', async () => {
+    test("calls that wait for the connection share one 'ready' listener, and all succeed", async () => {
       const server = await startRedis();
       const redis = new Redis(server.port, '127.0.0.1', { enableOfflineQueue: false });
       redis.on('error', () => {});
@@ -192,7 +192,7 @@ if (!hasRedisServer()) {
       }
     });
 
-    test('a client that connects when it is first used does so, and keeps no claim for later', () =>
+    test('connects a lazyConnect client on first use, and never sends a timed-out claim later', () =>
       withRedis(async ({ server, redis: other }) => {
         let isUp = false;
         const proxy = createServer((socket) => {
@@ -221,10 +221,10 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('B36: a claim whose reply did not come in time is entered again by its owner', () =>
+    test('B36: the owner of a claim whose reply timed out can adopt the claim', () =>
       withRedis(async ({ server, redis, store, hasty }) => {
         const asked = request();
-        // A claim without a connection is not sent at all.
+        // Connects first, because a claim is not sent at all without a connection.
         await redis.ping();
         const other = connect(server);
         try {
@@ -237,7 +237,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('B36: OOM is unavailable, not a verdict', () =>
+    test('B36: an OOM error fails the claim with STORE_UNAVAILABLE', () =>
       withRedis(async ({ redis, store }) => {
         await claimed(store, request());
         await redis.config('SET', 'maxmemory', '1');
@@ -248,7 +248,7 @@ if (!hasRedisServer()) {
         );
       }));
 
-    test('B36: READONLY at completion is unavailable, not a verdict', () =>
+    test('B36: a READONLY error fails the completion with STORE_UNAVAILABLE', () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await redis.replicaof('127.0.0.1', 1);
@@ -260,7 +260,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(held), 'completed');
       }));
 
-    test('B44: lost keys cost a rerun and no error; the eviction policy is reported', () =>
+    test('B44: a lost key can be claimed again, and evictionWarning reports an evicting policy', () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await store.complete(held);

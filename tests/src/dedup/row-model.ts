@@ -1,9 +1,9 @@
 /**
- * What the statements of `postgres-rows.ts` do, as a table in memory: for the simulation, and beside a real Postgres as the
- * model that each of its answers is held against. A rule can be left out, as a mistake that both must notice.
+ * An in-memory model of the statements in `postgres-rows.ts`. The simulation runs on it, and a test compares its
+ * results with a real Postgres. One rule can be removed to create a bug that both must detect.
  *
- * Its clock for tokens is wrong by up to a minute, another way with each statement: what servers are that take over from each
- * other. Times of leases are those of `clock`.
+ * The clock for tokens is off by up to a minute, by a different amount for each statement, as it can be after a
+ * failover. Leases use `clock`.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import type { ClaimRequest } from '#shared/dedup/claim-store.ts';

@@ -1,6 +1,6 @@
 /**
- * The same schedules over rows that one statement takes: the model of the statements of Postgres in the place of the memory's
- * documents. Each rule of the statements that is left out is a mistake that the schedules must notice.
+ * Runs the deduplication schedules on the model of the Postgres statements instead of in-memory documents. The
+ * schedules must detect each rule that is removed from the model.
  */
 import type { Clock } from '#shared/core/clock.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
@@ -14,7 +14,7 @@ import type { Recorded } from './recorded.ts';
 import { modelRows, type Rule } from './row-model.ts';
 import type { Schedule } from './schedule.ts';
 
-/** The rules of the store's statements that hold, and how a process uses them. */
+/** The rule to remove from the model, if any, and the middleware that a process builds on the model. */
 export type RowWay = Readonly<{ without?: Rule; way: Way<ClaimRows> }>;
 
 const dedupOverRows: Way<ClaimRows> = (rows, { clock, guardClock, newId }) =>
@@ -51,7 +51,7 @@ function rowsKind(without?: Rule): Kind<ClaimRows> {
   };
 }
 
-/** What the table holds, by what was answered and by the table itself. */
+/** Records the table's actual state, from the statements' results and from the rows. */
 function recordedRows(clock: Clock, without?: Rule): Recorded & Readonly<{ records: ClaimRows }> {
   const rows = modelRows(clock, without);
   const owners = new Map<string, string>();

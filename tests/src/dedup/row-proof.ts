@@ -1,6 +1,4 @@
-/**
- * The property over a number of random schedules, over rows, in threads.
- */
+/** Checks the deduplication invariants of the row-based store on random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import { everyPlace, type Place } from './places.ts';
 import { playRows, rowsAsBuilt } from './row-play.ts';

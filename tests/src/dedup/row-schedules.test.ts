@@ -6,13 +6,13 @@ import { playRows, rowMutants, rowsAsBuilt } from './row-play.ts';
 import { proveRows, rowPlaces } from './row-proof.ts';
 import { schedules } from './schedule.ts';
 
-/** `npm run test:deep` takes 3,000, and demands deaths at each await. */
+/** `npm run test:deep` runs 3,000 schedules, and requires a crash at every await. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 /** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-test(`${SCHEDULES} random schedules over rows, with a death at every await, break no invariant`, async (t) => {
+test(`the row-based store keeps every invariant in ${SCHEDULES} random schedules with crashes`, async (t) => {
   const { failure, deaths } = await proveRows({ seed: SEED, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = rowPlaces().map(

@@ -1,6 +1,6 @@
 /**
- * Statements on a few keys by a few owners, drawn at random, on Postgres and on its model side by side: each answer must be
- * the same. Hours stand between what happens, so that no answer depends on how long the machine takes.
+ * Generates random statements on a few keys and owners, which must give the same results in Postgres and in its model.
+ * Time advances in steps of half an hour or more, so that no result depends on the machine's speed.
  */
 import fc from 'fast-check';
 import type { ClaimRequest } from '#shared/dedup/claim-store.ts';
@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000;
 const LEASE_MS = 2 * HOUR_MS;
 const RETENTION_MS = 12 * HOUR_MS;
 
-/** Half hours are never the end of anything. */
+/** Time advances by fractional hours, to avoid landing exactly on an expiry. */
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 4,
@@ -30,7 +30,7 @@ export const steps = fc.array(step, { minLength: 20, maxLength: 40 });
 
 export type Side = Readonly<{ rows: ClaimRows; pass(milliseconds: number): Promise<unknown> }>;
 
-/** What one side answers to each step. Tokens are compared with those before on their own side alone. */
+/** Returns one side's result for each step. A token is compared only with earlier tokens of the same side. */
 export async function answersOf(
   { rows, pass }: Side,
   name: string,
@@ -75,7 +75,7 @@ export async function answersOf(
   return answers;
 }
 
-/** Two owners bring the same data, and a third one other data under the same key. */
+/** Two owners use the same data, and the third uses different data with the same key. */
 function requestOf(name: string, key: number, owner: number, mayTakeOver: boolean): ClaimRequest {
   return {
     key: `${name} ${key}`,
@@ -93,7 +93,7 @@ function shownTaking({ token, seen }: Taking, last: bigint): string {
     token === undefined ? 'refused' : BigInt(token) > last ? 'taken' : 'taken with a token of before';
   if (seen === undefined) return taken;
   const { state, owner, fingerprint, messageId, leftMs } = seen;
-  // What is free has no time that counts.
+  // The remaining time of a free row is meaningless.
   const hours = state === 'free' ? '' : ` for ${Math.ceil(leftMs / HOUR_MS)} h`;
   return `${taken}, seen ${state}${hours} of ${owner} ${fingerprint} ${messageId}`;
 }

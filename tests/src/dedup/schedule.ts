@@ -1,29 +1,29 @@
-/**
- * What may happen to a few messages and the processes that work on them: random, and replayable from fast-check's seed.
- */
+/** Generates random schedules of messages, faults, pauses and crashes. fast-check's seed reproduces a schedule. */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 
 export type Run = Readonly<{
-  /** Milliseconds between the handler's looks at its signal. */
+  /** The milliseconds between the handler's checks of its abort signal. */
   steps: readonly number[];
   ends: 'ack' | 'retry' | 'deadLetter';
-  /** Ignores its signal. */
+  /** Whether the handler ignores its abort signal. */
   isDeaf: boolean;
 }>;
 
 export type Schedule = Readonly<{
-  /** `copy`: the same message delivered again, else another publish. `other`: under the same `dedupId`, other data. */
+  /**
+   * `copy` is true for a redelivery and false for a new publish. `other` sends different data with the same `dedupId`.
+   */
   publishes: readonly Readonly<{ key: number; at: number; copy: boolean; other: boolean }>[];
   runs: readonly Run[];
-  /** What happens at each call of the store, in turn. */
+  /** The fault for each store call, in order. */
   faults: readonly (NetworkFault | undefined)[];
   outages: readonly Readonly<{ at: number; milliseconds: number }>[];
   pauses: readonly Readonly<{ at: number; worker: number; milliseconds: number | 'for ever' }>[];
   /**
-   * The process that passes the await as the `hit`-th dies there. `site` counts through the awaits, and round; with
-   * `among`, through those whose names contain it.
+   * The process that reaches the await for the `hit`-th time dies there. `site` is an index, modulo the count, into the
+   * awaits whose names contain `among`.
    */
   crashes: readonly Readonly<{ site: number; hit: number; among: string }>[];
 }>;
@@ -64,7 +64,7 @@ const anything: fc.Arbitrary<Schedule> = fc.record({
   crashes: fc.array(crash(''), { minLength: 1, maxLength: 3 }),
 });
 
-/** One key and one kind of fault: cases that `anything` seldom draws. */
+/** Builds a schedule with one key and one kind of fault, for cases that `anything` rarely generates. */
 const story = (parts: {
   at: fc.Arbitrary<number[]>;
   runs: fc.Arbitrary<Run>[];
@@ -84,7 +84,7 @@ const story = (parts: {
 const run = (least: number, most: number, how: Run['ends'], isDeaf: boolean): fc.Arbitrary<Run> =>
   fc.integer({ min: least, max: most }).map((step) => ({ steps: [step], ends: how, isDeaf }));
 
-/** A handler goes on after its lease; another takes the claim over, fails, and gives it back. */
+/** A handler keeps running after its lease expires. Another delivery takes over the claim, fails, and releases it. */
 const givenBack = story({
   at: fc.tuple(fc.constant(0), fc.integer({ min: 20_000, max: 36_000 })),
   runs: [run(41_000, 55_000, 'ack', true), run(0, 4_000, 'retry', false)],
@@ -92,7 +92,9 @@ const givenBack = story({
   crash: crash(' complete: documents.create', ' complete: documents.create', ' complete: documents.read'),
 });
 
-/** A process is paused past its lease; it settles its claim while another runs, and more deliveries come. */
+/**
+ * A process is paused past its lease. It then settles its claim while another process runs and more deliveries arrive.
+ */
 const overtaken = story({
   at: fc.tuple(
     fc.constant(0),
@@ -108,7 +110,10 @@ const overtaken = story({
   crash: crash(' release', ' complete', ' renew'),
 });
 
-/** The second call, a renewal, is applied and its reply lost; then the handler ends, or the next renewal finds it. */
+/**
+ * The second call, a renewal, is applied but its reply is lost. Then either the handler ends or the next renewal
+ * detects it.
+ */
 const lostRenewal = (least: number, most: number, how: Run['ends'], among: string): fc.Arbitrary<Schedule> =>
   story({
     at: fc.tuple(fc.constant(0), fc.nat(20_000)),
@@ -130,7 +135,7 @@ const lostCompletion = story({
   crash: crash(' complete: sleep'),
 });
 
-/** More deliveries than processes: they share polls. */
+/** There are more deliveries than processes, so the deliveries share polls. */
 const crowd = story({
   at: fc.array(fc.nat(8_000), { minLength: 6, maxLength: 8 }),
   runs: [run(5_000, 20_000, 'ack', false), run(0, 8_000, 'retry', false)],

@@ -1,5 +1,6 @@
 /**
- * What a message keeps on each way through the queue: in its task, in the ledger, in the payload store, over hops.
+ * Tests that a delayed message is preserved on each route: in its task, in the ledger, in the payload store and across
+ * hops.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -34,7 +35,7 @@ function through({ ledgerFor = 'keys' }: Way) {
 
 for (const [name, way] of Object.entries(WAYS)) {
   const { scheduleKey, bytes, delay } = way;
-  test(`B25, B29, B56: bytes, ordering key and trace come through ${name}, without the attributes that the service reserves`, async () => {
+  test(`B25, B29, B56: a message stored ${name} keeps its data, ordering key and trace`, async () => {
     const { clock, deliver, message, target } = through(way);
     const given = Object.freeze({
       delay,
@@ -58,10 +59,10 @@ for (const [name, way] of Object.entries(WAYS)) {
     assert.ok(dedupId && deliveredAfter && originPublishTime);
   });
 
-  test(`B29: an empty ordering key is none, and a message without data stays without, ${name}`, async () => {
+  test(`B29: a message stored ${name} keeps empty data and drops an empty ordering key`, async () => {
     const { clock, deliver, message, target } = through(way);
     const options = { delay, ...(scheduleKey !== undefined && { scheduleKey }) };
-    // In place of data, attributes that no task has room for.
+    // The message has no data, so large attributes make it too big for a task.
     const many = bytes < 100_000 ? { a: 'x' } : fill();
     const received = { ...message({ ...options, ...many }), data: Buffer.alloc(0), orderingKey: '' };
     assert.equal(reasonOf(await deliver(received)), 'scheduled');
@@ -72,11 +73,11 @@ for (const [name, way] of Object.entries(WAYS)) {
   });
 }
 
-/** Most of what may be: 95 attributes of 1,024 bytes and long names. */
+/** Returns attributes close to the limits: 95 attributes with long names and 1,024-byte values. */
 const fill = (): Record<string, string> =>
   Object.fromEntries(Array.from({ length: 95 }, (_, n) => [`${n}`.padStart(256, 'k'), 'v'.repeat(1_024)]));
 
-test('B27: what is over a limit of Pub/Sub is not published when it is due: limits are checked again', async () => {
+test('B27: a due message that exceeds a Pub/Sub limit is dead-lettered instead of published', async () => {
   const { clock, dispatch, message, target, dead } = play();
   const cases: readonly (readonly [Record<string, string>, string?])[] = [
     [{ a: 'é'.repeat(513) }],

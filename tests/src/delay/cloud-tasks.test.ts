@@ -24,7 +24,7 @@ const task = (change: Partial<Task> = {}): Task => ({
   ...change,
 });
 
-/** A client that records what it is asked, and answers or fails as the test says. */
+/** A fake client that records its requests and responds with the result of `answer`. */
 function fakeClient(answer: () => Promise<unknown> = async () => [{}]) {
   const calls: { request: Record<string, unknown>; options: unknown }[] = [];
   const createTask = (request: Record<string, unknown>, options: unknown): Promise<unknown> => {
@@ -36,7 +36,7 @@ function fakeClient(answer: () => Promise<unknown> = async () => [{}]) {
 const failing = (code: number): CloudTasksClient =>
   fakeClient(() => Promise.reject(Object.assign(new Error('said so'), { code }))).client;
 
-test('asks for an App Engine target by its service, with the body as bytes', async () => {
+test('creates an App Engine task with its service routing and a binary body', async () => {
   const { client, calls } = fakeClient();
   const queue = cloudTasksQueue(client, { queue: QUEUE, target: { appEngine: { service: 'later' } } });
   assert.equal(await queue.create(task({ scheduleTimeMs: 1_900_000_000_123 })), 'created');
@@ -59,7 +59,7 @@ test('asks for an App Engine target by its service, with the body as bytes', asy
   });
 });
 
-test('asks for an HTTP target with a token of the service account, for its audience', async () => {
+test('creates an HTTP task with an OIDC token for the service account and audience', async () => {
   for (const [target, url, audience] of [
     [HTTP, 'https://r.example/republish', 'https://r.example'],
     [{ ...HTTP, audience: 'later' }, 'https://r.example/republish', 'later'],
@@ -78,7 +78,7 @@ test('asks for an HTTP target with a token of the service account, for its audie
   }
 });
 
-test('B41: a schedule time is whole seconds and nanoseconds, and never rounded down', () => {
+test('B41: timestampOf returns seconds and nanoseconds, and never rounds down', () => {
   assert.deepEqual(timestampOf(1_900_000_000_000), { seconds: 1_900_000_000, nanos: 0 });
   assert.deepEqual(timestampOf(1_900_000_000_999), { seconds: 1_900_000_000, nanos: 999_000_000 });
   assert.deepEqual(timestampOf(1_900_000_000_999.2), { seconds: 1_900_000_001, nanos: 0 });
@@ -86,12 +86,12 @@ test('B41: a schedule time is whole seconds and nanoseconds, and never rounded d
   assert.deepEqual(timestampOf(-1), { seconds: -1, nanos: 999_000_000 });
 });
 
-test('B20: ALREADY_EXISTS is success', async () => {
+test("B20: create returns 'exists' for ALREADY_EXISTS", async () => {
   const queue = cloudTasksQueue(failing(6), { queue: QUEUE, target: { appEngine: {} } });
   assert.equal(await queue.create(task()), 'exists');
 });
 
-test('only what can never succeed is permanent; a missing queue and everything unknown is tried again', async () => {
+test('only INVALID_ARGUMENT and OUT_OF_RANGE are permanent errors', async () => {
   const options = { queue: QUEUE, target: { appEngine: {} }, retryTimeout: '0s' } as const;
   for (let code = 0; code <= 17; code += 1) {
     if (code === 6) continue;
@@ -108,7 +108,7 @@ test('only what can never succeed is permanent; a missing queue and everything u
   await assert.rejects(queue.create(task()), { code: 'TASK_QUEUE_UNAVAILABLE' });
 });
 
-test('B21: a call that hangs is a transient error after its time limit', async () => {
+test('B21: a call that hangs fails with a transient error after callTimeout', async () => {
   const clock = virtualClock();
   const { client } = fakeClient(() => new Promise(() => {}));
   const queue = cloudTasksQueue(client, {
@@ -121,7 +121,7 @@ test('B21: a call that hangs is a transient error after its time limit', async (
   assert.equal(clock.monotonic(), 3_000);
 });
 
-test('what could never be called is refused at the start', () => {
+test('cloudTasksQueue and cloudTasksClient reject invalid options immediately', () => {
   const { client } = fakeClient();
   const make = (change: object) => () =>
     cloudTasksQueue(client, { queue: QUEUE, target: { appEngine: {} }, ...change });
@@ -148,7 +148,7 @@ test('what could never be called is refused at the start', () => {
 
 type Received = { body: Buffer; headers: Record<string, unknown>; atMs: number };
 
-/** A local Cloud Tasks server with a queue, and what its App Engine target receives. */
+/** Starts a local Cloud Tasks server, and an App Engine target that records its requests. */
 async function local(t: TestContext) {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const received: Received[] = [];
@@ -179,7 +179,7 @@ async function local(t: TestContext) {
   return { client, queue, createQueue, received, address: server.address };
 }
 
-test('B25: against a local server: one task for a name, dispatched at its time, byte for byte', async (t) => {
+test('B25: a named task is created once and dispatched unchanged at its schedule time', async (t) => {
   const { queue, createQueue, received } = await local(t);
   await createQueue();
   const scheduleTimeMs = Date.now() + 300;
@@ -193,7 +193,7 @@ test('B25: against a local server: one task for a name, dispatched at its time, 
   assert.equal(await queue.create(task({ scheduleTimeMs })), 'exists');
 });
 
-test('against a local server: a missing queue is transient, 30 days and more are permanent', async (t) => {
+test('a missing queue is a transient error, and a schedule time beyond 30 days is a permanent error', async (t) => {
   const { queue, createQueue } = await local(t);
   await assert.rejects(queue.create(task()), (error) => {
     assert.ok(error instanceof TransientError);
@@ -206,7 +206,7 @@ test('against a local server: a missing queue is transient, 30 days and more are
   assert.equal(await queue.create(task({ scheduleTimeMs: Date.now() + 708 * 3_600_000 })), 'created');
 });
 
-test('against a local server: what the queue says it adds is not less than what it adds', async (t) => {
+test("overheadBytes is at least the size of the stored task's name, headers and routing", async (t) => {
   const { client, queue, createQueue } = await local(t);
   await createQueue();
   const given = task({ name: 'n'.repeat(43), scheduleTimeMs: Date.now() + 3_600_000 });
@@ -244,7 +244,7 @@ test("the toolkit's client stores the same task as Google's, and reports the sam
   }
 });
 
-test('a server that is not there is a transient error within the time limit', async () => {
+test('an unreachable server causes a transient error within the timeout', async () => {
   const client = cloudTasksClient({ emulatorHost: '127.0.0.1:9' });
   const options = { queue: QUEUE, target: { appEngine: {} }, callTimeout: '2s', retryTimeout: '1s' } as const;
   const queue = cloudTasksQueue(client, options);

@@ -1,5 +1,6 @@
 /**
- * Messages that are larger than a task, from the stage to the publisher, with a failure at each call of each port.
+ * Tests messages that are too large for a task, from the delay stage to the publisher, with a failure at each call of
+ * each port.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -25,7 +26,10 @@ const TOPIC = 'projects/p/topics/out';
 const MINUTE_MS = 60_000;
 const signal = new AbortController().signal;
 
-/** 100 attributes of 256 + 1,024 bytes, one of them the delay, in 10,000,000 bytes that are no UTF-8. */
+/**
+ * Returns a 10,000,000-byte message with non-UTF-8 data and 100 attributes of up to 256 + 1,024 bytes, including the
+ * delay.
+ */
 function largest(publishTime: Date, seconds: number): Message {
   const attributes: Record<string, string> = { delay: String(seconds) };
   for (let n = 1; n < LIMITS.attributes; n += 1) attributes[`é${n}`.padEnd(255, 'k')] = 'ü'.repeat(512);
@@ -88,7 +92,7 @@ function world(options: Readonly<{ payloads?: PayloadStore; maxAttempts?: number
         answers.push(answer.status);
         return answer;
       }),
-    /** As Pub/Sub does: again until it is acknowledged. */
+    /** Redelivers the message until it is acknowledged, as Pub/Sub does. */
     deliverUntilAck: async (message: Message): Promise<void> => {
       for (let tries = 0; tries < 5; tries += 1) {
         if ((await stage(message, context)).kind === 'ack') return;
@@ -120,7 +124,7 @@ for (const kind of ['memory', 'Firestore'] as const) {
         dispatch();
         await clock.advance(MINUTE_MS);
       } else {
-        // Firestore answers in its own time, which the moved clock does not wait for.
+        // Runs the task directly, because the virtual clock does not wait for Firestore's real-time responses.
         await clock.advance(MINUTE_MS);
         assert.deepEqual(await run(0), { status: 204 });
       }
@@ -139,7 +143,7 @@ for (const kind of ['memory', 'Firestore'] as const) {
   });
 }
 
-test('a failure at any call of the stage or the republisher: nothing is lost, early or changed, and the payload store empties', async () => {
+test('a large message arrives intact and not early if any store, queue or publish call fails', async () => {
   let cases = 0;
   for (const port of ['payloads', 'queue', 'publisher'] as const) {
     for (const how of ['refused', 'reply lost'] as const) {
@@ -175,7 +179,7 @@ test('a failure at any call of the stage or the republisher: nothing is lost, ea
   assert.equal(cases, 18);
 });
 
-test('a mark of done that fails costs no second publish; the payload expires', async () => {
+test('a failure to mark the payload as done causes no second publish, and the payload expires', async () => {
   for (const how of ['refused', 'reply lost'] as const) {
     const { clock, deliver, run, target, memory } = world();
     await deliver(small(new Date(clock.now())));
@@ -189,7 +193,7 @@ test('a mark of done that fails costs no second publish; the payload expires', a
   }
 });
 
-test('a task that runs again after its delivery publishes nothing more, whether the payload is still there or not', async () => {
+test('a task that reruns after its delivery publishes nothing, even after the payload is deleted', async () => {
   const { clock, deliver, run, target, dead, memory } = world();
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
@@ -202,7 +206,7 @@ test('a task that runs again after its delivery publishes nothing more, whether 
   assert.equal(dead.published.length, 0);
 });
 
-test('two runs of a task at once publish the same dedupId, and both are answered with success', async () => {
+test('two concurrent runs of a task both succeed and publish the same dedupId', async () => {
   const { clock, deliver, run, target } = world();
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
@@ -213,7 +217,7 @@ test('two runs of a task at once publish the same dedupId, and both are answered
   );
 });
 
-test('a source message that comes again before the due time, while it fires or long after: never a task without its payload', async () => {
+test('a redelivered source message never creates a task without its payload', async () => {
   const { clock, deliver, run, queue, target, dead, memory } = world();
   const message = small(new Date(clock.now()));
   await deliver(message);
@@ -224,8 +228,8 @@ test('a source message that comes again before the due time, while it fires or l
   await Promise.all([run(0), deliver(message)]);
   await clock.advance(40 * GRACE_MS);
   await memory.sweep({ signal });
-  // The queue has forgotten the name by now, and no clock but the stage's own says that the message is due: another
-  // task is made, like the first.
+  // The queue has forgotten the task's name by now, and only the stage's own clock shows that the message is due. So
+  // the stage creates another identical task.
   assert.deepEqual(await deliver(message), ack('scheduled'));
   await run(queue.created.length - 1);
   assert.equal(target.published.length, 2);
@@ -233,7 +237,7 @@ test('a source message that comes again before the due time, while it fires or l
   assert.equal(dead.published.length, 0);
 });
 
-test('over ten years every hop carries the reference alone, and the payload is there at the end', async () => {
+test('a ten-year delay does not read the payload on any hop, and delivers it intact at the end', async () => {
   const { clock, deliver, dispatch, queue, target, memory } = world();
   const message = small(new Date(clock.now()), { delay: '315360000' });
   await deliver(message);
@@ -250,7 +254,7 @@ test('over ten years every hop carries the reference alone, and the payload is t
   assert.ok(message.data.equals(target.published[0]?.data ?? Buffer.alloc(0)));
 });
 
-test('a store that is down at the due time is answered 409 until it is up', async () => {
+test('the republisher returns 409 while the payload store is down, and then publishes', async () => {
   const { clock, deliver, dispatch, target, memory, answers } = world();
   await deliver(small(new Date(clock.now())));
   for (const call of [2, 3]) memory.failOn(call, 'refused');
@@ -260,7 +264,7 @@ test('a store that is down at the due time is answered 409 until it is up', asyn
   assert.equal(target.published.length, 1);
 });
 
-test('a payload that is gone makes one dead letter, which holds what the task has', async () => {
+test("a missing payload causes one PAYLOAD_MISSING dead letter with the task's attributes", async () => {
   const { clock, deliver, run, target, dead, memory } = world();
   await deliver(small(new Date(clock.now()), { tenant: 'a' }));
   await clock.advance(KEEP_MS + 2 * GRACE_MS);
@@ -275,7 +279,7 @@ test('a payload that is gone makes one dead letter, which holds what the task ha
   assert.equal(letter?.data.length, 0);
 });
 
-test('a message that can never be published is dead-lettered whole, and only then is its payload done', async () => {
+test('an unpublishable message is dead-lettered with its data before its payload is marked as done', async () => {
   const { clock, deliver, run, target, dead, memory, refuseWith } = world();
   const message = small(new Date(clock.now()));
   await deliver(message);
@@ -294,7 +298,7 @@ test('a message that can never be published is dead-lettered whole, and only the
   assert.equal(memory.stored(), 0);
 });
 
-test('on the last attempts with store and queue down the dead letter holds what the task has, and the payload is kept', async () => {
+test('if the store and queue are down on the last attempts, the task is dead-lettered and the payload kept', async () => {
   const { clock, deliver, run, dead, memory, queue } = world({ maxAttempts: 3 });
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
@@ -308,7 +312,7 @@ test('on the last attempts with store and queue down the dead letter holds what 
   assert.equal(memory.stored(), 1);
 });
 
-test('on the last attempts with the store down alone another task takes the place of this one', async () => {
+test('if only the store is down on the last attempts, a new task replaces the failing task', async () => {
   const { clock, deliver, run, dead, memory, queue, target } = world({ maxAttempts: 3 });
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);

@@ -1,4 +1,4 @@
-/** Plans over dead jobs and parked sagas in real databases, with a worker or an orchestrator that does what they ask. */
+/** Tests plans for dead jobs and parked sagas in real databases, with a running worker or orchestrator. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { MongoClient } from 'mongodb';
@@ -42,7 +42,7 @@ const DESCRIPTION = JSON.stringify({
   orchestrators: [{ consumer: 'trips', topic: 'saga', schema: 'sagas' }],
 });
 
-/** The desk as a command opens it, with its own records in memory. */
+/** Opens Desk as a command does, but keeps Desk's own records in memory. */
 function deskAt(t: TestContext, url: string | undefined, ports: Partial<Desk> = {}, schema?: string) {
   const environment = { DATABASE_URL: url, JOBS_SCHEMA: schema };
   const opened = openDesk(parseDescription(DESCRIPTION), { environment, log: silent });
@@ -79,7 +79,7 @@ async function relaunchAndDiscard<Tx>(t: TestContext, url: string, store: JobSto
   assert.deepEqual([await apply(await ask('jobs discard', all)), await dead()], ['1 done', 0]);
 }
 
-/** Takes jobs through every state, under a role of their own. */
+/** Moves jobs through every state, using a separate role. */
 async function listAndShow<Tx>(t: TestContext, url: string, store: JobStore<Tx>): Promise<void> {
   const role = 'reports';
   const { desk, ask, apply, timeline } = deskAt(t, url);
@@ -162,7 +162,7 @@ async function listAndShow<Tx>(t: TestContext, url: string, store: JobStore<Tx>)
 const BY_STATE = 'jobs are listed by state, each with its timeline';
 const OF_JOBS = 'a dead job that dies again stops the canary, and an older plan leaves it alone';
 
-test(`in Postgres ${OF_JOBS}`, { skip }, async (t) => {
+test(`in Postgres, ${OF_JOBS}`, { skip }, async (t) => {
   const { pool } = ground!.own;
   await migrate(pool);
   const store = postgresJobs(pool, { log: silent });
@@ -170,7 +170,7 @@ test(`in Postgres ${OF_JOBS}`, { skip }, async (t) => {
   await t.test(BY_STATE, (sub) => listAndShow(sub, POSTGRES, store));
 });
 
-test(`in MongoDB ${OF_JOBS}`, { skip: !hasMongod() && NO_MONGOD }, async (t) => {
+test(`in MongoDB, ${OF_JOBS}`, { skip: !hasMongod() && NO_MONGOD }, async (t) => {
   const { url, close } = await startMongodb();
   const db = new MongoClient(url).db();
   try {
@@ -179,7 +179,7 @@ test(`in MongoDB ${OF_JOBS}`, { skip: !hasMongod() && NO_MONGOD }, async (t) => 
     await relaunchAndDiscard(t, url, store);
     await t.test(BY_STATE, (sub) => listAndShow(sub, url, store));
   } finally {
-    // Hooks run in their order, and the server is to outlive its clients.
+    // Registered last, because hooks run in order and the server must outlive its clients.
     t.after(() => db.client.close().then(close));
   }
 });
@@ -223,14 +223,16 @@ test('parked sagas in Postgres are listed, settled and retried', { skip }, async
   ]);
 });
 
-test('missing tables of jobs count as unknown, unless JOBS_SCHEMA is none', { skip }, async (t) => {
+test('the overview reports missing job tables as unreadable, unless JOBS_SCHEMA is none', {
+  skip,
+}, async (t) => {
   const overview = async (schema: string) =>
     JSON.stringify(await deskAt(t, POSTGRES, {}, schema).ask('overview'));
   assert.match(await overview('misspelt'), /"unread":\["the jobs"\]/);
   assert.doesNotMatch(await overview('none'), /are dead|the jobs/);
 });
 
-test('a DATABASE_URL that cannot serve is named, and its password is not', async (t) => {
+test('the error for an unusable DATABASE_URL names the variable but not its password', async (t) => {
   for (const [url, action, message] of [
     [undefined, 'sagas list', /^DATABASE_URL is not set/],
     ['mongodb://127.0.0.1/shop', 'sagas list', /^DATABASE_URL is a MongoDB URL/],

@@ -47,7 +47,7 @@ test('does not wait for a healthy deployment', async () => {
   assert.partialDeepStrictEqual(await run(0), { code: 0, minutes: 0 });
 });
 
-test('waits for indexes, TTL policies and sweeps, and names them once', async () => {
+test('waits for indexes, TTL policies and sweeps, and prints the reason once', async () => {
   for (const [awaited, ...problems] of [
     ['indexes to build', indexesIn('CREATING'), queryRejected],
     ['TTL policies to build', ttlBuilding],
@@ -61,7 +61,7 @@ test('waits for indexes, TTL policies and sweeps, and names them once', async ()
   }
 });
 
-test('fails at once on a fault, even if something else is not ready', async () => {
+test('fails immediately on a real fault, even if something else is not ready yet', async () => {
   for (const fault of [queuePaused, indexesIn('NEEDS_REPAIR')]) {
     const { code, minutes, progress } = await run(1, ttlBuilding, queryRejected, fault);
     assert.deepEqual([code, minutes, progress], [1, 0, []]);
@@ -76,7 +76,7 @@ test('passes if a call fails only once', async () => {
   assert.deepEqual(errors, []);
 });
 
-test('ends after ten minutes with the exit code of desk doctor', async () => {
+test('stops waiting after ten minutes and returns the exit code of desk doctor', async () => {
   for (const [problem, expected] of [
     [ttlBuilding, 0],
     [sweepFailed, 1],

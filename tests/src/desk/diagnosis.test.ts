@@ -1,4 +1,7 @@
-/** Doctor, windows and traffic over hand-written answers of Google's APIs: each check and each code is broken once. */
+/**
+ * Tests the doctor, windows and traffic on simulated Google API responses. Each check and each error code is triggered
+ * at least once.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -128,7 +131,7 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   ['windows', /^fail .*RECORDS_EVICTED/, (w) => (w.redis.info.maxmemory_policy = 'allkeys-lru')],
 ];
 
-test('a healthy deployment passes every check, and Google is asked nothing twice', async (t) => {
+test('a healthy deployment passes every check without repeating a Google API request', async (t) => {
   const deployment = deploymentAfter();
   const { findings } = await diagnose(deployment);
   assert.deepEqual(
@@ -140,7 +143,7 @@ test('a healthy deployment passes every check, and Google is asked nothing twice
   t.diagnostic(`${deployment.calls.length} calls for one function`);
 });
 
-test('each check finds what is broken, and says what to do', async (t) => {
+test('each check detects its fault and suggests a remedy', async (t) => {
   assert.deepEqual(new Set(BREAKS.map(([check]) => check)), new Set(Object.keys(CHECKS)));
   for (const [id, says, change] of BREAKS) {
     const worst = (await diagnose(deploymentAfter(change))).findings.find(({ check }) => check === id);
@@ -150,7 +153,7 @@ test('each check finds what is broken, and says what to do', async (t) => {
   t.diagnostic(`${Object.keys(CHECKS).length} checks, broken in ${BREAKS.length} ways`);
 });
 
-test("every request only reads, and requests and answers fit Google's discovery documents", {
+test("the doctor sends only read requests that match Google's discovery documents", {
   skip: NO_DOCUMENTS,
 }, async (t) => {
   const healthy = deploymentAfter();
@@ -168,7 +171,7 @@ test("every request only reads, and requests and answers fit Google's discovery 
   assert.throws(() => assertDescribed({ ...queue, answer: { status: 'PAUSED' } }), /is not described/);
 });
 
-test('without any permission each check that reads something is skipped', async () => {
+test('without any permission, every check that reads a resource is skipped', async () => {
   const denied = () => Promise.reject(storeUnavailable('may not read', { code: 7 }));
   const { findings } = await diagnose({
     ...deploymentAfter((w) => (w.refusal = [/./, 403, 'IAM_PERMISSION_DENIED'])),
@@ -186,7 +189,7 @@ test('without any permission each check that reads something is skipped', async 
   );
 });
 
-test('without the permission for an API its checks are skipped, and the others go on', async () => {
+test('a missing permission for one API skips only the checks that need it', async () => {
   const healthy = deploymentAfter();
   await diagnose(healthy);
   const denials = [...new Set(healthy.calls.map((url) => new URL(url).host))].map(
@@ -205,7 +208,7 @@ test('without the permission for an API its checks are skipped, and the others g
   }
 });
 
-test('what the doctor cannot verify is not ok: a condition, an old sample, a run without any permission', async () => {
+test('the doctor skips checks that it cannot verify, and does not pass without any permission', async () => {
   const conditional = deploymentAfter((w) => {
     w.grants.project.condition.expression += ' && request.time.getHours() < 8';
     w.grants.target.role += '_withcond_2b17cc25';
@@ -217,11 +220,11 @@ test('what the doctor cannot verify is not ok: a condition, an old sample, a run
   assert.equal(hasPassed(await diagnose(deploymentAfter((w) => (w.refusal = [/./, 403])))), false);
 });
 
-/** Of the worst finding of the check; undefined where it has none. */
+/** Returns the status of the check's worst finding, or undefined if it has no finding. */
 const statusOf = async (id: string, deployment: Deployment) =>
   (await diagnose(deployment)).findings.find(({ check }) => check === id)?.status;
 
-test('where the desk stores dead letters, its subscription is judged and the copy may wait', async () => {
+test("if Desk stores dead letters, dead-letters.taken checks only the backlog of Desk's subscription", async () => {
   const stored = deploymentAfter((w) => w.deadLetterReaders.push('projects/shop/subscriptions/dead-store'));
   const waitingIn = (id: string): Deployment => ({
     ...stored,
@@ -231,7 +234,7 @@ test('where the desk stores dead letters, its subscription is judged and the cop
   assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-store')), 'warn');
 });
 
-test('a counter must be ahead of held numbers, and a publisher at work does not make it seem behind', async () => {
+test('streams.counters fails if a counter is behind a held number, unless a second read has caught up', async () => {
   const holdingNine = (...reads: number[]): Deployment => {
     const healthy = deploymentAfter((w) => w.held.push(9));
     const counters = { read: async () => ({ epoch: 'e', next: reads.shift()! }) };
@@ -242,7 +245,7 @@ test('a counter must be ahead of held numbers, and a publisher at work does not 
   assert.equal(await statusOf('streams.counters', holdingNine(10)), 'ok');
 });
 
-test('an epoch without a counter fails where the function reads the counters, and warns elsewhere', async () => {
+test('an epoch without a counter fails with ORDER_START=counter, and only warns otherwise', async () => {
   for (const [start, status] of [
     ['counter', 'fail'],
     ['1', 'warn'],
@@ -255,7 +258,7 @@ test('an epoch without a counter fails where the function reads the counters, an
   }
 });
 
-test('an added variable that moves a store or a task fails; a URL, which no description has, does not', async () => {
+test('function.variables fails for an added store or task variable, but allows POSTGRES_URL', async () => {
   const statusWith = (name: string) =>
     statusOf(
       'function.variables',
@@ -273,7 +276,7 @@ test('an added variable that moves a store or a task fails; a URL, which no desc
   assert.equal(await statusWith('POSTGRES_URL'), 'ok');
 });
 
-test('a republisher on Cloud Run must act as the account that its next task calls it as', async () => {
+test("iam.enqueue fails if a Cloud Run republisher cannot act as its tasks' service account", async () => {
   const granting = (...members: string[]) =>
     deploymentAfter((w) => {
       w.republisherService = 'projects/shop/locations/us-west1/services/republisher';
@@ -287,7 +290,7 @@ test('a republisher on Cloud Run must act as the account that its next task call
   );
 });
 
-test('a deleted account, which stays in a policy, neither calls nor publishes', async () => {
+test('the doctor ignores a deleted account that is still listed in an IAM policy', async () => {
   const deleted = 'deleted:serviceAccount:old@shop.iam.gserviceaccount.com?uid=1';
   const { findings } = await diagnose(
     deploymentAfter(({ grants }) =>
@@ -300,17 +303,17 @@ test('a deleted account, which stays in a policy, neither calls nor publishes', 
   );
 });
 
-test('a return subscription without a token fails', async () => {
+test('topic.return fails if the return subscription has no OIDC token', async () => {
   const bare = deploymentAfter((w) => Object.assign(w.returnPush, { oidcToken: undefined }));
   assert.equal(await statusOf('topic.return', bare), 'fail');
 });
 
-test('a deleted service of App Engine fails while its application serves', async () => {
+test('republisher.serving fails if the App Engine service is deleted but the application is serving', async () => {
   const deleted = deploymentAfter((w) => (w.refusal = [/apps\/shop\/services/, 404]));
   assert.equal(await statusOf('republisher.serving', deleted), 'fail');
 });
 
-test('Pub/Sub needs no grant for dead letters where no such policy is described or set', async () => {
+test('iam.dead-lettering requires no grant if no dead-letter policy is described or set', async () => {
   const ungranted = (live: object) =>
     deploymentAfter((w) => {
       w.grants.subscription.members.pop();
@@ -360,7 +363,7 @@ const LIMITS: readonly Limit[] = [
 ];
 
 for (const [code, change, holds, breaks, isLive] of LIMITS) {
-  test(`${code} holds at ${holds}, and is the one that breaks at ${breaks}`, async () => {
+  test(`${code} passes at ${holds} and is the only failure at ${breaks}`, async () => {
     const [good, bad] = [await prove(change(holds), isLive), await prove(change(breaks), isLive)];
     assert.deepEqual([good.verdict, bad.verdict], ['fit', 'broken']);
     assert.ok(good.inequalities.some((each) => each.code === code));
@@ -371,20 +374,20 @@ for (const [code, change, holds, breaks, isLive] of LIMITS) {
   });
 }
 
-test('a proof says where each value comes from, and a live one does not pass on a part', async () => {
+test("a live windows check names each value's source, and is unknown if a value is unreadable", async () => {
   const [{ left, right } = assert.fail()] = (await prove(set({}), true)).inequalities;
   assert.deepEqual([left.from, right.from], ['default of DEDUP_RETENTION', 'subscription orders-sub']);
   assert.equal((await prove((w) => (w.refusal = [/snapshots/, 403]), true)).verdict, 'unknown');
 });
 
-test('a proof that compared nothing does not pass', async () => {
+test('a windows check with nothing to compare is unknown and does not pass', async () => {
   assert.partialDeepStrictEqual(await deskWorld().ask('windows', { consumer: 'plain' }), {
     fit: false,
     functions: [{ verdict: 'unknown' }],
   });
 });
 
-test('a threshold is crossed by an hour of traffic, not by one peak, and is unknown without samples', async () => {
+test('a traffic threshold ignores a short peak, and is unknown without samples', async () => {
   const statesOf = async (change: Change) =>
     (await readTraffic(deploymentAfter(change))).functions[0]?.thresholds.map(({ state }) => state);
   const peak =

@@ -1,9 +1,10 @@
 /**
- * Holds a request and its answer against Google's own description of the API:
- * https://developers.google.com/discovery/v1/reference/apis. It shows that names, types and enum values exist, not what a
- * service would answer.
+ * Validates a request and its response against Google's discovery document for the API:
+ * https://developers.google.com/discovery/v1/reference/apis. This shows that the names, types and enum values exist,
+ * but not that the service would return them.
  *
- * `DISCOVERY_DOCUMENTS` is a folder of `API.VERSION.json`. Google's Python client ships one, which `.ci/run` installs.
+ * `DISCOVERY_DOCUMENTS` is a folder of `API.VERSION.json` files. Google's Python client includes such a folder, and
+ * `.ci/run` installs it.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -36,7 +37,7 @@ const folder = process.env['DISCOVERY_DOCUMENTS'] ?? '';
 export const NO_DOCUMENTS = folder === '' && 'DISCOVERY_DOCUMENTS is not set';
 const apis = new Map<string, Api>();
 
-/** Answers the ID of the method, such as `pubsub.projects.subscriptions.get`. */
+/** Returns the ID of the method, such as `pubsub.projects.subscriptions.get`. */
 export function assertDescribed({ method, url, body, answer }: Exchange): string {
   const { hostname, pathname, searchParams } = new URL(url);
   const file = `${hostname.split('.')[0]}.${pathname.split('/')[1]}.json`;

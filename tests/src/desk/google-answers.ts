@@ -1,8 +1,8 @@
 /**
- * A healthy deployment, as its description and as the answers of Google's REST APIs by URL. A test breaks one thing.
+ * A healthy deployment: its description, and the responses of Google's REST APIs by URL. Each test breaks one part.
  *
- * The answers are written by hand, not recorded, and have only the fields that the desk reads. diagnosis.test.ts holds them
- * against Google's discovery documents. The fields of Firestore are those that the Terraform module declares.
+ * The responses are simulated, not recorded, and have only the fields that Desk reads. diagnosis.test.ts validates them
+ * against Google's discovery documents. The Firestore fields come from the Terraform module.
  */
 import { readFileSync } from 'node:fs';
 import { parseDescription } from '#shared/desk/core/description.ts';
@@ -135,13 +135,15 @@ export function healthyWorld() {
       queue: grant('cloudtasks.enqueuer', 'run', 'republisher'),
       account: grant('iam.serviceAccountUser', 'run'),
     },
-    /** By the last part of a metric's type, in its own unit; one value a minute, the newest first. */
+    /**
+     * Keyed by the last part of the metric type. Each list has one value per minute in the metric's unit, newest first.
+     */
     metrics: {
       push_request_latencies: [80_000],
       task_attempt_delays: [300],
       oldest_unacked_message_age: [0],
     } as Record<string, number[]>,
-    /** URLs that are answered with this status, and this reason of `google.rpc.ErrorInfo`. */
+    /** Requests whose URL matches fail with this status and this `google.rpc.ErrorInfo` reason. */
     refusal: undefined as readonly [RegExp, number, string?] | undefined,
     ref,
     stream: { ref, state: { ...freshStream(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
@@ -161,7 +163,7 @@ function answersOf(world: World, query: URLSearchParams): Readonly<Record<string
   const [, metric = ''] = /\/(\w+)"/.exec(query.get('filter') ?? '') ?? [];
   const points = world.metrics[metric]?.map((value, minutes) => ({
     interval: { endTime: new Date(NOW - minutes * 60_000).toISOString() },
-    // The maximum of an integer metric is an integer, which JSON gives as a text.
+    // The maximum of an integer metric is an int64, which JSON encodes as a string.
     value:
       query.get('aggregation.perSeriesAligner') === 'ALIGN_MAX'
         ? { int64Value: String(value) }
@@ -240,7 +242,7 @@ export const descriptionOf = ({
 
 export type Change = (world: World) => unknown;
 
-/** `calls` has each request that Google was sent, and `answered` those that it did not refuse. */
+/** `calls` lists every request sent to Google, and `answered` lists the requests that succeeded. */
 export function deploymentAfter(
   change: Change = () => undefined,
 ): Deployment & Readonly<{ calls: string[]; answered: Exchange[] }> {

@@ -1,6 +1,7 @@
 /**
- * Hostile text on every page of the local and the deployed desk, in every command that reads, and in the log. A place
- * counts only where it shows a field with all payloads; the others are named, and must be harmless too.
+ * Checks that malicious text is escaped on every page of the local and deployed Desk, in every read command, and in the
+ * log. An output counts as covered only if it shows a field with all payloads. The remaining outputs are listed by
+ * name, and must be safe too.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, sign } from 'node:crypto';
@@ -41,7 +42,10 @@ import {
 const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
 const actionOf = (name: string) => ACTIONS.find((one) => one.name === name)!;
 
-/** Every action that reads, and the dry run of a plan of each area. Resolves when the functions have stored all. */
+/**
+ * Returns a call for every read action, and for a plan's dry run in each area. Resolves after the functions have stored
+ * all test data.
+ */
 async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   const ask = async (name: string, input: Values) => (await perform(desk, EDITOR, name, input)).result;
   const awaited = async (name: string, input: Values, what: RegExp): Promise<string> => {
@@ -87,7 +91,7 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   ]);
 }
 
-/** A link may fill in the form of any change. */
+/** A link can prefill the form of any action that makes a change. */
 const FORMS = ACTIONS.filter(({ outcome }) => outcome !== undefined).map(({ name, parameters }) => {
   const input = Object.fromEntries(Object.keys(parameters).map((field) => [field, hostile('address')]));
   return [name, { action: name, input }] as const;
@@ -106,7 +110,7 @@ const STACK_PAGES = [
   'log',
 ];
 
-/** Answers how an editor opens a page of the deployed app. */
+/** Returns a function that opens a page of the deployed app as an editor. */
 function deployed(desk: Desk) {
   const aud = '/projects/1/locations/us-west1/services/desk';
   const config = readConfig({
@@ -200,7 +204,7 @@ async function commandsOf(
   return outputs;
 }
 
-/** Follows the link of a stream's page, sends the form as it is filled in, and answers the IDs in the draft. */
+/** Follows the skip link on a stream's page, submits the prefilled form, and returns the IDs in the draft plan. */
 async function skippedFrom(page: string, control: string): Promise<readonly string[]> {
   const partOf = (markup: string, part: RegExp): string => withoutEntities(part.exec(markup)![1]!);
   const address = control + partOf(page, /href="(\/desk\/streams\/skip[^"]*)"/);
@@ -211,7 +215,7 @@ async function skippedFrom(page: string, control: string): Promise<readonly stri
   return draft.items.map(({ id }) => id);
 }
 
-test('hostile text reaches pages, commands and the log, and is harmless there', async (t) => {
+test('malicious text is escaped on every page, in every read command and in the log', async (t) => {
   const logged: string[] = [];
   const toolkit = await startToolkit({
     keepDeadLetters: true,
@@ -271,7 +275,7 @@ test('hostile text reaches pages, commands and the log, and is harmless there', 
   count('commands', commands, [...ofFigures, ...asJson]);
   count('forms of the log', logs, []);
 
-  // The stores of streams and jobs cut a code, so only its first payloads arrive.
+  // The stream and job stores truncate error codes, so only the first payloads of a code arrive.
   const cut = ['job-code', 'stream-code'];
   const missingIn = (outputs: Outputs): readonly string[] => {
     const seen = fieldsIn([...outputs.values()].join());

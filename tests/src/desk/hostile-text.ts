@@ -1,6 +1,7 @@
 /**
- * Text that attacks a browser or a terminal, planted in every field that a publisher, a handler or an operator controls.
- * The library's own stages store it. Each field ends with its name, so an output shows which fields have reached it.
+ * Injection payloads for browsers and terminals, placed in every field that a publisher, a handler or an operator
+ * controls. The library's real stages store them. Each value ends with its field's name, so an output shows which
+ * fields it contains.
  */
 import assert from 'node:assert/strict';
 import type { Firestore } from '@google-cloud/firestore';
@@ -24,7 +25,10 @@ import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 
-/** Short enough together for an attribute's name. A scheme works only at the beginning, and previews cut the end. */
+/**
+ * Together, these fit in an attribute name. The URL scheme is first because it only works at the start, and previews
+ * truncate the end.
+ */
 export const PAYLOADS = {
   'a link that runs': 'javascript:x',
   'a script': '<script>x</script>',
@@ -54,7 +58,7 @@ const ENTITIES: Readonly<Record<string, string>> = { lt: '<', gt: '>', amp: '&',
 export const withoutEntities = (markup: string): string =>
   markup.replaceAll(/&(lt|gt|amp|quot|#39);/g, (entity, name: string) => ENTITIES[name] ?? entity);
 
-/** The fields that an output has with every payload, however it has escaped them. */
+/** Returns the fields that appear in an output with every payload, however they are escaped. */
 export function fieldsIn(output: string): readonly string[] {
   const fromOctal = (escapes: string): string =>
     Buffer.from(escapes.match(/\d+/g)?.map((digits) => Number.parseInt(digits, 8)) ?? []).toString();
@@ -68,7 +72,7 @@ export function fieldsIn(output: string): readonly string[] {
 
 const CONTROL = /(?!\n)[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u;
 
-/** `isFile`: the output is a download, which keeps its own lines. */
+/** `isFile` marks a download, whose line breaks are not escaped. */
 export function assertHarmlessInTerminal(output: string, place: string, isFile = false): void {
   assert.equal(CONTROL.exec(output)?.[0], undefined, `${place} has a control character`);
   assert.ok(isFile || !/^forged/m.test(output), `${place} has a forged line`);
@@ -137,7 +141,7 @@ async function blockStream(desk: Desk, log: Log) {
   return operationsOf(desk, fifo);
 }
 
-/** Under the key of the stream, whose epoch is another: the doctor then names that key. */
+/** Uses the stream's key with a different epoch, so that the doctor reports that key. */
 async function blockOutbox(firestore: Firestore, log: Log): Promise<void> {
   const [store, sequenceKey] = [firestoreOutbox(firestore), hostile('sequenceKey')];
   const message = { topic: 'unused', data: Buffer.from('x'), attributes: {} };
@@ -148,7 +152,10 @@ async function blockOutbox(firestore: Firestore, log: Log): Promise<void> {
   await assert.rejects(repair.republish(sequenceKey, { from: 1, to: 1 }));
 }
 
-/** In memory, which spares the start of a database. That store has no views, so these show its dead job as a live one. */
+/**
+ * Uses the memory store to avoid starting a database. That store has no views, so fake views show its dead job as
+ * ready.
+ */
 async function failJob(log: Log) {
   const store = memoryJobs();
   const queue = jobs(store);

@@ -1,4 +1,7 @@
-/** The command that drives a relaunch is killed, and another one goes on after its lease. */
+/**
+ * Kills the command that runs a relaunch plan, and checks that another process continues the plan after the lease
+ * expires.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,13 +20,13 @@ import { openDesk } from '#shared/desk/firestore.ts';
 import { perform } from '#shared/desk/perform.ts';
 import { aMessage } from '#shared/fixtures/deliveries.ts';
 
-/** So many that 30 % lie behind the canary. */
+/** Large enough that the plan is past its canary phase at 30%. */
 const COUNT = 400;
 const ACTOR = { name: 'operator', how: 'test', role: 'operator' } as const;
 const cli = fileURLToPath(new URL('../../../shared/src/cli.ts', import.meta.url));
 
-test('a relaunch at 50 a second whose process is killed at 30 % has each effect once, and one true tally', async (t) => {
-  // No dead letter is pushed to the stack's own desk, so that desk is not loaded and drives no plan.
+test('a relaunch that is killed at 30% resumes, runs each message once and reports the right total', async (t) => {
+  // No dead letter is pushed to the stack's own Desk, so that Desk is never loaded and runs no plan.
   const toolkit = await startToolkit({ keepDeadLetters: true, swept: [] });
   const { control, project: projectId, ...hosts } = toolkit.addresses;
   Object.assign(process.env, {
@@ -36,7 +39,7 @@ test('a relaunch at 50 a second whose process is killed at 30 % has each effect 
   const description = parseDescription(await (await fetch(`${control}/guarantees.json`)).text());
   const desk = openDesk(description, { environment: process.env, clock });
   const pubsub = new PubSub({ projectId });
-  /** By message ID, because Pub/Sub may deliver an effect again. */
+  /** Keyed by message ID, because Pub/Sub may redeliver an effect. */
   const effects = new Map<string, string>();
   const subscription = pubsub.subscription('dedup-out-sub').on('message', (message) => {
     effects.set(message.id, String(message.data));

@@ -1,4 +1,4 @@
-/** "Was it processed?" against what the real stores of claims have written, in Firestore, Redis and Postgres. */
+/** Tests Desk's lookup against records written by the real claim stores in Firestore, Redis and Postgres. */
 import assert from 'node:assert/strict';
 import { after, test, type TestContext } from 'node:test';
 import { Firestore } from '@google-cloud/firestore';
@@ -29,7 +29,7 @@ Object.assign(process.env, {
 
 const LEASE_MS = 600_000;
 const RETENTION_MS = 8 * 86_400_000;
-/** No test here is about a time limit, and a busy machine may exceed any. */
+/** Stretches every timeout, because these tests do not cover timeouts and a busy machine could exceed them. */
 const clock = { ...systemClock(), after: (ms: number, run: () => void) => systemClock().after(ms * 20, run) };
 
 function deskOver(t: TestContext, store: string, secrets: object = {}) {
@@ -48,7 +48,7 @@ function deskOver(t: TestContext, store: string, secrets: object = {}) {
   return desk;
 }
 
-/** `ended`: what the store can say of a record whose retention is over. */
+/** `ended` is the state that the store reports after a record's retention period. */
 async function followLife(
   desk: ReturnType<typeof openDesk>,
   claims: ClaimStore,
@@ -98,7 +98,9 @@ async function followLife(
   }
 }
 
-/** The store itself refuses the desk's account, and the doctor does not take that for an outage. */
+/**
+ * Asserts that the doctor skips the store's checks, instead of reporting an outage, if the store denies Desk's account.
+ */
 async function assertSkipped(desk: ReturnType<typeof deskOver>): Promise<void> {
   const cloud = { read: async () => undefined, series: async () => [] };
   const { findings } = await diagnose({ ...desk, cloud });
@@ -110,13 +112,13 @@ async function assertSkipped(desk: ReturnType<typeof deskOver>): Promise<void> {
   );
 }
 
-test('tells each state of a claim in Firestore', async (t) => {
+test('lookup reports each state of a claim in Firestore', async (t) => {
   const firestore = new Firestore({ projectId: project });
   t.after(() => firestore.terminate());
   await followLife(deskOver(t, 'firestore'), firestoreClaims(firestore, { clock }), stack.clock.advance);
 });
 
-test('tells each state of a claim in Redis, whose records are packed', {
+test('lookup reports each state of a packed claim record in Redis', {
   skip: !hasRedisServer() && 'no redis-server',
 }, async (t) => {
   const { port, close } = await startRedis();
@@ -133,7 +135,7 @@ test('tells each state of a claim in Redis, whose records are packed', {
   await assertSkipped(deskOver(t, 'redis', { REDIS_URL: `redis://stranger:any@127.0.0.1:${port}` }));
 });
 
-test('tells each state of a claim in Postgres', {
+test('lookup reports each state of a claim in Postgres', {
   skip: postgresBinaries().length === 0 && 'no Postgres',
 }, async (t) => {
   const { config, close } = await startPostgres(postgresBinaries()[0]!);
@@ -149,7 +151,7 @@ test('tells each state of a claim in Postgres', {
   );
 });
 
-test('answers unknown for a store that it cannot reach, and refuses what is no question', async (t) => {
+test('lookup returns unknown for an unreachable store, and rejects an invalid query', async (t) => {
   const desk = deskOver(t, 'redis');
   const { state, text } = (await lookUp(desk, { dedupId: 'a' })).answers[0]!;
   assert.match(`${state} ${text}`, /^unknown .*REDIS_URL/);

@@ -1,4 +1,4 @@
-/** Incidents on a running toolkit, and what the next look at the desk says of each. */
+/** Causes incidents on a running toolkit, and checks that Desk reports each on the next page load. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -65,7 +65,7 @@ async function comesToShow(path: string, what: RegExp): Promise<void> {
   );
 }
 
-/** As it was after the incident before. */
+/** The overview page after the previous incident. */
 let overview: string | undefined;
 
 async function isToldAtOnce(words: RegExp, incident: () => Promise<unknown>): Promise<void> {
@@ -84,7 +84,7 @@ async function follow(words: RegExp): Promise<string> {
 test('no check fails on a toolkit that has just started', () =>
   comesToShow('api/v1/doctor', /^\{"at"(?!.*"fail")/));
 
-test('a look-up follows a message through claims, streams and schedules', async () => {
+test("lookup reports a message's state in claims, streams and schedules", async () => {
   await publish('dedup-in', { dedupId: 'order-1' });
   await comesToShow('lookup?dedupId=order-1', /Done at dedup/);
   await publish('delay-in', { delay: '3600', scheduleKey: 'call-7' });
@@ -101,7 +101,7 @@ test('a look-up follows a message through claims, streams and schedules', async 
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: done/);
 });
 
-test('a counter that is behind its consumer is found and advanced, and never moved back', async () => {
+test('the doctor detects a counter that is behind its consumer, and counters advance only moves it forward', async () => {
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '1' });
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '2' });
   await firestoreCounters(firestore).take('restored', { id: 'before the backup', count: 1, epoch: 'e' });
@@ -144,7 +144,7 @@ test('the overview and the outbox page show a stream that is retried because its
   );
 });
 
-test('the overview says that the outbox is blocked', () =>
+test('the overview reports a blocked outbox', () =>
   isToldAtOnce(/fifo: the outbox cannot publish/, async () => {
     const store = firestoreOutbox(firestore);
     const refusing = {
@@ -158,19 +158,19 @@ test('the overview says that the outbox is blocked', () =>
     await added.afterCommit();
   }));
 
-test('the overview says that a queue is paused', () =>
+test('the overview reports a paused queue', () =>
   isToldAtOnce(/delay-queue is paused/, () =>
     post(`/v2/projects/${projectId}/locations/us-central1/queues/delay-queue:pause`),
   ));
 
-test('a look-up says that a schedule in the paused queue is overdue', async () => {
+test('lookup reports that a schedule in the paused queue is overdue', async () => {
   await publish('delay-in', { delay: '30', scheduleKey: 'soon' });
   await comesToShow('lookup?scheduleKey=soon', /delay: waiting/);
   await toolkit.clock.advance(31_000);
   await comesToShow('lookup?scheduleKey=soon', /it is overdue/);
 });
 
-test('the overview says that App Engine is disabled, and links to the steps', async () => {
+test('the overview reports a disabled App Engine application and links to the runbook', async () => {
   await isToldAtOnce(/application is disabled/, () => post('/deployment/republisher:disable'));
   const [, path = ''] =
     /href="\/desk\/(docs\/incidents\/app-[^"]+)"/.exec(await follow(/application is disabled/)) ?? [];
@@ -178,7 +178,7 @@ test('the overview says that App Engine is disabled, and links to the steps', as
   assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
 });
 
-test('the overview and the windows link to the steps for records that end too early', async () => {
+test('the overview and windows pages link to the runbook for RETENTION_TOO_SHORT', async () => {
   const link = /<a href="\/desk\/docs\/incidents\/short-records\.md">/;
   await isToldAtOnce(/RETENTION_TOO_SHORT/, () =>
     pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),
@@ -187,7 +187,7 @@ test('the overview and the windows link to the steps for records that end too ea
   assert.match(await read('windows?live=true'), link);
 });
 
-test('the overview says once that all sweeps are paused, and links to the command for each', async () => {
+test("the overview reports paused sweeps once, and links to each sweep's resume command", async () => {
   await isToldAtOnce(/The sweep is paused/, () => post('/deployment/sweep:pause'));
   assert.equal(overview?.match(/The sweep is paused/g)?.length, 1);
   assert.match(
@@ -196,10 +196,10 @@ test('the overview says once that all sweeps are paused, and links to the comman
   );
 });
 
-test('the overview says that a subscription is deleted', () =>
+test('the overview reports a deleted subscription', () =>
   isToldAtOnce(/delay-in-sub does not exist/, () => pubsub.subscription('delay-in-sub').delete()));
 
-test('the overview says that Redis was flushed', {
+test('the overview reports that Redis was flushed', {
   skip: redis === undefined && 'no redis-server',
 }, async (t) => {
   const client = new Redis(redisUrl);
@@ -209,7 +209,7 @@ test('the overview says that Redis was flushed', {
   await comesToShow('lookup?dedupId=order-1', /A flush of Redis/);
 });
 
-test('a function that is down has a backlog, and its wait crosses the threshold', async () => {
+test("the traffic page shows a stopped function's backlog and a wait above the threshold", async () => {
   await isToldAtOnce(/dedup is not ready/, () => toolkit.functions.kill());
   await publish('dedup-in', {});
   await toolkit.clock.advance(6_000);
@@ -220,7 +220,7 @@ test('a function that is down has a backlog, and its wait crosses the threshold'
   );
 });
 
-/** A command without the start of a process, which costs more than the command does. */
+/** Runs a command in this process, because starting a process takes longer than the command. */
 async function command(name: string, description: string) {
   const desk = openDesk(parseDescription(description), { environment: process.env, log: silent });
   const line = readDeskLine([name], () => assert.fail('it reads no file'));
@@ -236,7 +236,7 @@ async function command(name: string, description: string) {
   return { code, stdout };
 }
 
-test('the command windows is a gate that needs neither credentials nor a server', async (t) => {
+test('desk windows needs no credentials or server, and exits with 1 if a retention is too short', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'windows-'));
   t.after(() => rm(folder, { recursive: true }));
   const keeping = (retention: string): string => {
@@ -259,7 +259,7 @@ const failFirestore = (code: 'UNAVAILABLE' | 'FAILED_PRECONDITION') =>
     rules: [{ service: 'firestore', method: '*', action: { type: 'fail', code } }],
   });
 
-test('the command overview names a failed store before the sweeps, and ends with 1', async () => {
+test('desk overview reports an unreadable store and exits with 1', async () => {
   failFirestore('FAILED_PRECONDITION');
   const { code, stdout } = await command('overview', await read('../guarantees.json'));
   assert.equal(code, 1);
@@ -270,8 +270,8 @@ test('the command overview names a failed store before the sweeps, and ends with
   assert.doesNotMatch(stdout, /cannot publish|parked|a decision|No problems/);
 });
 
-test('a command does not crash where it answers while the client of Firestore still repeats a call', () => {
-  // With the largest jitter the client's last attempt comes after the 10 s that the store waits.
+test('a command exits cleanly while the Firestore client is still retrying a call', () => {
+  // With maximum jitter, the client's last attempt happens after the store's 10 s timeout.
   const jitter = '--import=data:text/javascript,Math.random=()=>0.999';
   const args = [jitter, cli, 'desk', 'lookup', '--schedule-key=call-7'];
   failFirestore('UNAVAILABLE');

@@ -30,7 +30,7 @@ const PROJECT = 'projects/demo-project';
 let toolkit: Toolkit;
 let firestore: Firestore;
 let pubsub: PubSub;
-/** The desk of the command line. The stack has its own. */
+/** The Desk instance that the command line uses. The stack has a separate instance. */
 let desk: OpenedDesk;
 
 before(async () => {
@@ -64,7 +64,7 @@ const api = <Result = Report>(path: string, body?: object) => json<Result>(`/des
 const publish = (topic: string, data: string | Buffer, attributes: Attributes = {}) =>
   desk.publisher.publish({ topic, data: Buffer.from(data), attributes });
 
-/** Takes what a subscription has, and answers the data. */
+/** Pulls and acknowledges all of a subscription's messages, and returns their data. */
 async function take(id: string): Promise<string[]> {
   const path = `/v1/${PROJECT}/subscriptions/${id}`;
   const { receivedMessages: all = [] } = await json<{
@@ -92,7 +92,7 @@ const apply = async ({ id }: Report) => ended((await api('plans/apply', { id, re
 
 recordsContract('Firestore', () => firestoreRecords(firestore, `test-${randomUUID()}`, systemClock()));
 
-test('a dead letter is stored, edited and relaunched to its function, and to no other subscription', async () => {
+test('an edited dead letter is relaunched only to its own function', async () => {
   await pubsub.createSubscription('dedup-in', 'bystander');
   await publish('dedup-in', 'pay', { delay: 'soon' });
   await shows('dead-letters/groups', /INVALID_ATTRIBUTE/);
@@ -102,7 +102,7 @@ test('a dead letter is stored, edited and relaunched to its function, and to no 
   assert.deepEqual([await take('dedup-out-sub'), await take('bystander')], [['pay'], []]);
 });
 
-test('every function answers a probe by page, API and command, and no subscriber gets one', async () => {
+test('probes from the page, API and command reach the functions but no subscriber', async () => {
   const groups = await text('/desk/api/v1/dead-letters/groups');
   const { findings } = await api<Diagnosis>('doctor/probe', { waitSeconds: 120 });
   assert.deepEqual(
@@ -159,7 +159,10 @@ const byCommand: Door = async (command, key, more) => {
   );
 };
 
-/** One stream with four obstacles: number 1 is lost but in the outbox, 2 is lost, 4 and 5 conflict with the claim of 3. */
+/**
+ * Repairs a stream with four problems: number 1 is lost but still in the outbox, 2 is lost, and 4 and 5 conflict with
+ * the claim of 3.
+ */
 async function mendStream(door: Door, key: string): Promise<void> {
   const store = firestoreOutbox(firestore);
   const box = outbox(store, { relay: relay(store, memoryPublisher()) });
@@ -196,7 +199,7 @@ async function mendStream(door: Door, key: string): Promise<void> {
   await door('resume', key);
 }
 
-test('a stream is repaired, filled, skipped and resumed by page and by command, with equal audit records', async () => {
+test('repairing a stream through the pages and through commands writes the same audit records', async () => {
   const from = new Date(toolkit.clock.now()).toISOString();
   await Promise.all([mendStream(byPage, 'key-a'), mendStream(byCommand, 'key-b')]);
   assert.equal((await take('pipeline-out-sub')).toSorted().join(''), '11223355');
@@ -211,7 +214,7 @@ test('a stream is repaired, filled, skipped and resumed by page and by command, 
   assert.deepEqual(knownBy('local stack'), knownBy('command line'));
 });
 
-test('the API answers wrong requests with a status and a code', async () => {
+test('the API responds to invalid requests with an error status and code', async () => {
   const post = (body: string, type = 'application/json') => ({
     method: 'POST',
     body,
@@ -261,7 +264,7 @@ test('following every link of every page changes no message, lease, document or 
   await take('dedup-out-sub');
 });
 
-test('a replay sends what the dry run found missing, repeats nothing, and leaves no subscription', async () => {
+test('a replay sends only the missing messages and deletes its temporary subscription', async () => {
   const now = () => new Date(toolkit.clock.now()).toISOString();
   const from = now();
   await toolkit.clock.advance(1_000);
@@ -276,7 +279,7 @@ test('a replay sends what the dry run found missing, repeats nothing, and leaves
     publish('dedup-in', 'dead', { delay: '?' }),
   ]);
   await toolkit.clock.advance(1_000);
-  // Another reader takes the subscription's messages away from the function.
+  // Switches the subscription to pull, so that the test can take its messages before the function does.
   const push = (pushConfig: object) => pubsub.subscription('dedup-in-sub').modifyPushConfig(pushConfig);
   await push({});
   await Promise.all([publish('dedup-in', 'lost'), publish('dedup-in', 'lost too', { dedupId: 'r2' })]);
@@ -300,7 +303,7 @@ test('a replay sends what the dry run found missing, repeats nothing, and leaves
   const subscriptions = async () => (await pubsub.getSubscriptions())[0].map(({ name }) => name).join();
   assert.doesNotMatch(await subscriptions(), /replay-/);
 
-  // A reader that is never continued is a process that died in its dry run.
+  // An abandoned iterator simulates a process that died during its dry run.
   const span = { fromMs: Date.parse(from), toMs: toolkit.clock.now() };
   await desk.retained(desk.description.functions[0]!, 'replay-died', span)[Symbol.asyncIterator]().next();
   assert.match(await subscriptions(), /replay-died/);
@@ -308,8 +311,8 @@ test('a replay sends what the dry run found missing, repeats nothing, and leaves
   assert.doesNotMatch(await subscriptions(), /replay-/);
 });
 
-// Last, so that no other test has to save or read the 10 MB.
-test('hostile content is text on every page, and 10 MB come back byte for byte as an attachment', async () => {
+// This test runs last, so that no other test has to save or read its 10 MB.
+test('dead letter pages escape malicious content, and a 10 MB message downloads unchanged', async () => {
   const hostile = '<script>alert(1)</script>"\'\u001b[2J';
   const filler = Object.fromEntries(
     Array.from({ length: 96 }, (_, index) => [`${hostile}${index}`, hostile]),
@@ -345,7 +348,7 @@ test('hostile content is text on every page, and 10 MB come back byte for byte a
   assert.ok(large.equals(await file.bytes()));
 });
 
-test('the outbox in Firestore marks the row that an operator skips, and no other', async () => {
+test('the Firestore outbox marks only the row that an operator skips', async () => {
   const store = firestoreOutbox(firestore, { rows: 'skipped-rows', streams: 'skipped-streams' });
   const [sequenceKey, message] = [randomUUID(), { topic: 'unused', data: Buffer.from('x'), attributes: {} }];
   await firestore.runTransaction(async (transaction) =>

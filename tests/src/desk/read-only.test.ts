@@ -1,7 +1,7 @@
 /**
- * A desk under a viewer's account, used by an editor, so that no role of ours refuses anything. The stack enforces the
- * policies of Pub/Sub. It has none for Firestore, whose answer to `roles/datastore.viewer` is a plan of faults here.
- * terraform/checks/src/desk.test.ts shows that the deployed account has only such roles, and no secret.
+ * Runs Desk with a viewer's service account and an editor as its user, so that Desk's own roles reject nothing. The
+ * stack enforces Pub/Sub's IAM policies. It has none for Firestore, so fault rules simulate `roles/datastore.viewer`.
+ * terraform/checks/src/desk.test.ts checks that the deployed account has only such roles, and no secret.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -39,20 +39,20 @@ stack.faults.set({
   })),
 });
 
-/** The audit is the first write of every change. With its records in memory a change gets to the next service. */
+/** Every change writes an audit record first. With the records in memory, a change reaches the next service. */
 const unaudited = { ...desk, records: memoryRecords(desk.clock) };
 
 const EDITOR = { name: 'editor', how: 'test', role: 'editor' } as const;
 const isDenied = (error: unknown): boolean => /PERMISSION_DENIED/.test(inspect(error, { depth: 5 }));
 
-test('no page of the navigation tries to write', async () => {
+test('no page in the navigation menu writes to Firestore', async () => {
   const pages = ACTIONS.filter(({ isInMenu }) => isInMenu);
   for (const { name } of pages)
     await perform(desk, EDITOR, name, name === 'lookup' ? { scheduleKey: 'k' } : {});
   assert.deepEqual(stack.faults.log(), []);
 });
 
-test('Firestore refuses every change at its first write', async (t) => {
+test('Firestore denies every change at its first write', async (t) => {
   const changes = ACTIONS.filter((action) => 'outcome' in action);
   for (const { name, parameters } of changes) {
     const input = Object.entries(parameters)
@@ -63,7 +63,7 @@ test('Firestore refuses every change at its first write', async (t) => {
   t.diagnostic(`${changes.length} changes were refused`);
 });
 
-test('past the audit, Pub/Sub refuses what the desk publishes and the subscription of a replay', async (t) => {
+test("Pub/Sub denies a viewer's probe and replay even if the audit write succeeds", async (t) => {
   const pubsub = new PubSub({ projectId: 'shop' });
   t.after(() => pubsub.close());
   const as = (role: string) => ({ bindings: [{ role: `roles/pubsub.${role}`, members: [caller] }] });
@@ -80,7 +80,7 @@ test('past the audit, Pub/Sub refuses what the desk publishes and the subscripti
   assert.equal((await pubsub.getSubscriptions())[0].length, 2);
 });
 
-test('past the audit, no change reaches jobs, because a viewer has no password of their database', async () => {
+test('a viewer cannot relaunch or discard jobs, because it has no DATABASE_URL', async () => {
   for (const name of ['jobs relaunch', 'jobs discard'])
     await assert.rejects(perform(unaudited, EDITOR, name, { ids: ['1'] }), /no DATABASE_URL/);
 });

@@ -1,23 +1,26 @@
 /**
- * What a conformance case is: one sentence of the service's documentation, as calls and what they must answer. The same
- * case runs against the embedded server and against Google's emulator, so it knows nothing of either.
+ * A conformance case expresses one statement of the service's documentation as calls and expected responses. The same
+ * case runs against the embedded server and Google's emulator, so it depends on neither.
  */
 
 export type Case<World> = Readonly<{
-  /** The section of the table that it stands in. */
+  /** The section of the report that lists the case. */
   feature: string;
-  /** What the service does, as a sentence. Unique in its suite. */
+  /** The service's behavior, as a sentence. Unique in its suite. */
   title: string;
-  /** The document that says so: its address, or the name of a recording of the service. */
+  /** The URL of the document that specifies the behavior, or the name of a recording of the service. */
   source: string;
-  /** Resolves when the server behaves so; rejects, with what it did in the message, when it does not. */
+  /**
+   * Resolves if the server behaves as documented. Otherwise it rejects with an error that describes the actual
+   * behavior.
+   */
   run(world: World): Promise<void>;
   /**
-   * The service does this and the embedded server refuses it: resolves when it is refused, loudly and without a trace.
-   * It is asked in place of `run`, which is for Google's emulator, and never counts as documented.
+   * For a feature that the embedded server does not support. Resolves if the server returns an error and changes
+   * nothing. It replaces `run` on the embedded server, and never counts as documented behavior.
    */
   refusedHere?: ((world: World) => Promise<void>) | undefined;
-  /** Why Google's emulator cannot be asked: `waits seven days`. Absent where it can. */
+  /** The reason that the case cannot run on Google's emulator, such as `waits seven days`. Absent if it can. */
   embeddedOnly?: string;
 }>;
 
@@ -26,8 +29,11 @@ export type World = Readonly<{ close(): Promise<void> }>;
 export type Suite<Own extends World> = Readonly<{
   service: string;
   cases: readonly Case<Own>[];
-  /** A server of its own for each case, on a clock that the world moves. */
+  /** Starts a separate server for each case, on a clock that the case can advance. */
   embedded(): Promise<Own>;
-  /** The same on Google's emulator at the address, in a project of the case's own. Undefined where there is none. */
+  /**
+   * Connects to Google's emulator at `address`, with a separate project for each case. Undefined if Google has no
+   * emulator.
+   */
   official?: ((address: string, project: string) => Promise<Own>) | undefined;
 }>;

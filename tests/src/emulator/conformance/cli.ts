@@ -1,7 +1,10 @@
 /**
- * `npm run conformance`: every case against the embedded servers and, where they are installed, Google's emulators.
- * With both it writes emulator/conformance.md; without, it says what is missing and leaves that file as it is. Ends with 1
- * when the embedded servers differ from the documentation. First it brings emulator/fields.md up to the descriptors.
+ * `npm run conformance` runs every case against the embedded servers, and against Google's emulators if they are
+ * installed. With both, it writes emulator/conformance.md. Otherwise it prints what is missing and leaves that file
+ * unchanged.
+ *
+ * It first updates emulator/fields.md from the descriptors. It exits with 1 if an embedded server differs from the
+ * documentation.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -22,7 +25,7 @@ const TABLE = fileURLToPath(new URL('../../../../emulator/conformance.md', impor
 
 type Started = Readonly<{ address: string; close(): Promise<void> }>;
 
-/** `start` is undefined where Google's emulator is missing, or does not exist. */
+/** `start` is undefined if Google's emulator is not installed or does not exist. */
 async function sectionOf<Own extends World>(
   suite: Suite<Own>,
   start?: () => Promise<Started>,

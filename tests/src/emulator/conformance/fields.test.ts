@@ -12,18 +12,18 @@ const page = readFileSync(FIELDS_PAGE, 'utf8');
 const withVerdict = (text: string, wanted: string): readonly string[] =>
   [...verdictsIn(text)].flatMap(([field, verdict]) => (verdict === wanted ? field : []));
 
-test('fields.md has a verdict on every method and field of the descriptors', () => {
+test('fields.md classifies every method and field in the descriptors', () => {
   assert.deepEqual(withVerdict(regenerateFields(page), 'undecided'), []);
   assert.equal(regenerateFields(page), page, 'npm run conformance writes it');
 });
 
-test('a field that the page lacks shows up as undecided', () => {
+test('a field that is missing from fields.md is listed as undecided', () => {
   assert.deepEqual(withVerdict(regenerateFields(page.replace('kmsKeyName', '')), 'undecided'), [
     'Pub/Sub Topic.kmsKeyName',
   ]);
 });
 
-test('the servers refuse every field that the page calls refused', async (t) => {
+test('the servers reject every field that fields.md lists as refused', async (t) => {
   const seed = seedFrom({
     project: 'demo-p',
     topics: { orders: { subscriptions: ['billing'] } },
@@ -35,7 +35,7 @@ test('the servers refuse every field that the page calls refused', async (t) => 
     (path) => `projects/demo-p${path}`,
   );
   const queue = `${location}/queues/q`;
-  /** A request that is legal but for the field, by the message that has the field. */
+  /** For each message type, builds a request that is valid apart from the tested field. */
   const requests: Record<string, (field: object, resource?: string) => [string, object]> = {
     Topic: (field) => ['CreateTopic', { name: `${topic}-2`, ...field }],
     Subscription: (field) => ['CreateSubscription', { topic, ...field }],

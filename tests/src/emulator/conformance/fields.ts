@@ -1,6 +1,7 @@
 /**
- * The tables of emulator/fields.md. Methods, messages and fields come from the descriptors; the verdict on each is read
- * from the page itself. So a field that a newer client adds shows up as undecided until a person moves it to its column.
+ * Generates the tables of emulator/fields.md. Methods, messages and fields come from the descriptors, and their
+ * classifications come from the existing page. So a field that a newer client adds is listed as undecided until you
+ * move it to another column.
  */
 import protobuf from 'protobufjs';
 import { kindOf } from '../../../../emulator/src/edge/proto-json.ts';
@@ -13,7 +14,10 @@ const VERDICTS = ['honoured', 'given back', 'ignored', 'never set', 'refused', '
 type Verdict = (typeof VERDICTS)[number];
 type Verdicts = ReadonlyMap<string, Verdict>;
 
-/** By `SERVICE MESSAGE.field`, as in `Pub/Sub Topic.labels`; methods are the fields of `methods`. */
+/**
+ * Returns the classifications keyed by `SERVICE MESSAGE.field`, such as `Pub/Sub Topic.labels`. Methods are listed as
+ * fields of `methods`.
+ */
 export function verdictsIn(page: string): Verdicts {
   const verdicts = new Map<string, Verdict>();
   let title = '';
@@ -28,7 +32,7 @@ export function verdictsIn(page: string): Verdicts {
   return verdicts;
 }
 
-/** The page with its tables made anew. What stands before them is kept. */
+/** Returns the page with regenerated tables. The text before the tables is kept. */
 export function regenerateFields(page: string): string {
   const verdicts = verdictsIn(page);
   return [page.split('\n## ', 1)[0], ...SERVICES.map((service) => tableOf(service, verdicts))].join('\n');
@@ -38,7 +42,10 @@ function tableOf(service: Service, verdicts: Verdicts): string {
   const rows = new Map<string, string>();
   const row = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 
-  /** Adds a row, and gives the members whose messages need one too. The others share their verdict with all below them. */
+  /**
+   * Adds a row, and returns the members whose message types need their own row. For other members, the classification
+   * covers all nested fields.
+   */
   function add<Member extends { name: string }>(
     message: string,
     members: readonly Member[],

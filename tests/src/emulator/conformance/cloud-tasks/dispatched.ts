@@ -1,4 +1,4 @@
-/** What a task did at the world's target: the first request, the headers of all of them, the recorded answers. */
+/** Helpers that dispatch a task and inspect the requests that the test target received. */
 import assert from 'node:assert/strict';
 import { createTask, openQueue } from './section.ts';
 import type { Received } from './target.ts';
@@ -6,21 +6,21 @@ import type { TasksWorld } from './world.ts';
 
 const DAY_MS = 86_400_000;
 
-/** The values of one header of a family (`x-cloudtasks`) over all requests that arrived. */
+/** Returns one header's value in every received request. `family` is the header prefix, such as `x-cloudtasks`. */
 export const headersOf =
   (family: 'x-cloudtasks' | 'x-appengine') =>
   ({ target }: TasksWorld, header: string): (string | undefined)[] =>
     target.received.map(({ headers }) => headers[`${family}-${header}`] as string | undefined);
 
-/** Dispatches one HTTP task and returns what arrived. */
+/** Dispatches one HTTP task and returns the received request. */
 export const dispatchedHttp = (world: TasksWorld, request: object = {}, path = ''): Promise<Received> =>
   dispatched(world, { httpRequest: { url: `${world.target.url}${path}`, ...request } });
 
-/** Dispatches one App Engine task and returns what arrived. */
+/** Dispatches one App Engine task and returns the received request. */
 export const dispatchedAppEngine = (world: TasksWorld, request: object = {}): Promise<Received> =>
   dispatched(world, { appEngineHttpRequest: request });
 
-/** As recorded: 503, 404, 429, 500, 302, and then 200. */
+/** Replays the statuses from the recording of the service: 503, 404, 429, 500, 302 and then 200. */
 export async function recording(
   world: TasksWorld,
   dispatch: (world: TasksWorld) => Promise<Received>,

@@ -1,4 +1,4 @@
-/** Short forms for the cases: how one is made, what a queue and a task look like, how a refusal is asserted. */
+/** Helpers for the Cloud Tasks cases: defining a case, creating queues and tasks, and asserting errors. */
 import assert from 'node:assert/strict';
 import { status } from '@grpc/grpc-js';
 import type { Case } from '../case.ts';
@@ -6,7 +6,7 @@ import type { TasksWorld } from './world.ts';
 
 export type TasksCase = Case<TasksWorld>;
 
-/** Cases of one feature. */
+/** Returns a function that defines cases for one feature. */
 export const section =
   (feature: string) =>
   (title: string, source: string, run: (world: TasksWorld) => Promise<void>): TasksCase => ({
@@ -18,7 +18,10 @@ export const section =
 
 type Code = keyof typeof status;
 
-/** The service does it, this server says UNIMPLEMENTED, in a text that names it. */
+/**
+ * Defines a case for a feature that the service supports and this server rejects with UNIMPLEMENTED and a message that
+ * names it.
+ */
 export const refusedHere = (
   title: string,
   source: string,
@@ -32,7 +35,7 @@ export const refusedHere = (
   refusedHere: (world) => refused(attempt(world), 'UNIMPLEMENTED', text),
 });
 
-/** The call must be refused with the code, and with exactly the text where it is a string. */
+/** Asserts that the call fails with `code`. If `text` is a string, the error message must equal it. */
 export async function refused(call: Promise<unknown>, code: Code, text?: string | RegExp): Promise<void> {
   let seen = 'it was accepted';
   try {
@@ -47,20 +50,20 @@ export async function refused(call: Promise<unknown>, code: Code, text?: string 
 }
 
 export const seconds = (count: number): object => ({ seconds: String(count) });
-/** A timestamp as many milliseconds from now. */
+/** Returns the timestamp that is `milliseconds` from now. */
 export const later = ({ now }: TasksWorld, milliseconds: number): object => ({
   seconds: String(Math.floor((now() + milliseconds) / 1000)),
   nanos: ((now() + milliseconds) % 1000) * 1e6,
 });
 
-/** Creates the queue of the world, or another by its id. */
+/** Creates the case's default queue, or the queue with the given ID. */
 export const openQueue = (world: TasksWorld, settings: object = {}, id?: string): Promise<Shown> =>
   world.call('CreateQueue', {
     parent: world.parent,
     queue: { name: id === undefined ? world.queue : `${world.parent}/queues/${id}`, ...settings },
   }) as Promise<Shown>;
 
-/** Creates a task in the queue of the world. Without a target of its own it is a POST to the world's. */
+/** Creates a task in the case's default queue. By default, the task is a POST to the test target. */
 export const createTask = (world: TasksWorld, task: object = {}, id?: string): Promise<Shown> =>
   world.call('CreateTask', {
     parent: world.queue,
@@ -75,7 +78,7 @@ export const createTask = (world: TasksWorld, task: object = {}, id?: string): P
 export const taskName = (world: TasksWorld, id: string): string => `${world.queue}/tasks/${id}`;
 export const byName = (world: TasksWorld, id: string): { name: string } => ({ name: taskName(world, id) });
 
-/** A queue or a task as the deserializer gives it: the fields that the cases look at. */
+/** A deserialized queue or task, with the fields that the cases read. */
 export type Shown = Readonly<Record<string, unknown>> &
   Readonly<{
     name: string;
@@ -114,6 +117,6 @@ type ShownAttempt = Readonly<{
 export const get = (world: TasksWorld, rpc: 'GetQueue' | 'GetTask', name: string): Promise<Shown> =>
   world.call(rpc, { name, responseView: 'FULL' }) as Promise<Shown>;
 
-/** Milliseconds since the world's time 0 at which the requests arrived, as far as the target has seen them. */
+/** Returns the arrival time of each request at the target, in milliseconds after `from`. */
 export const times = ({ target }: TasksWorld, from: number): number[] =>
   target.received.map(({ atMs }) => atMs - from);

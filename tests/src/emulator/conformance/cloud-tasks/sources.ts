@@ -1,4 +1,4 @@
-/** The documents behind the cases. */
+/** The documents that the cases cite. */
 
 /** Public recordings of the production service, kept as golden files by an open-source emulator, 2026. */
 export const RECORDED = 'recorded from the service: cloud-tasks';
@@ -38,7 +38,7 @@ export const APP_ENGINE_HANDLER =
   'https://cloud.google.com/tasks/docs/creating-appengine-handlers#reading-headers';
 export const PITFALLS = 'https://cloud.google.com/tasks/docs/common-pitfalls';
 
-/** How every API of Google's maps gRPC to HTTP. */
+/** The mapping from gRPC codes to HTTP statuses that all Google APIs use. */
 export const ERRORS = 'https://cloud.google.com/apis/design/errors#http_mapping';
 export const JSON_MAPPING = 'https://protobuf.dev/programming-guides/json';
 

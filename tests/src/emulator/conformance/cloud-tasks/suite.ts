@@ -1,6 +1,6 @@
 /**
- * Cloud Tasks. There is no emulator of Google's for it: what backs the cases are recordings of the service, the reference
- * of the API and the page of quotas.
+ * The Cloud Tasks conformance suite. Google has no Cloud Tasks emulator, so the cases rely on recordings of the
+ * service, the API reference and the quotas page.
  */
 import type { Suite } from '../case.ts';
 import { createQueueCases, queueLimitCases } from './cases/create-queue.ts';

@@ -1,4 +1,7 @@
-/** Where the tasks of a case go: an HTTP server on the loopback interface that keeps what arrives and answers what the case says. */
+/**
+ * The target of a case's tasks: a loopback HTTP server that records requests and sends the responses that the case
+ * chooses.
+ */
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -9,19 +12,19 @@ export type Received = Readonly<{
   url: string;
   headers: IncomingHttpHeaders;
   body: Buffer;
-  /** By the clock of the world. */
+  /** The arrival time on the case's clock. */
   atMs: number;
 }>;
 
-/** A status, one with headers, or none at all: the request is left open until its sender ends it. */
+/** A status, a status with headers, or `hang`, which leaves the request open until the sender closes it. */
 type Answer = number | Readonly<{ status: number; headers: OutgoingHttpHeaders }> | 'hang';
 
 export type Target = Readonly<{
   url: string;
   received: readonly Received[];
-  /** For the n-th request, counted from 0. At first: 200. */
+  /** Chooses the response to the n-th request, counted from 0. The default is 200. */
   answer: { with: (n: number, request: Received) => Answer };
-  /** Requests that are left open. */
+  /** Returns the number of requests that are still open. */
   hanging(): number;
   close(): Promise<void>;
 }>;

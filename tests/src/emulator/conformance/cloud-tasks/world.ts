@@ -1,7 +1,7 @@
 /**
- * What a case about Cloud Tasks has at hand: a server of its own on a clock that is frozen until the case moves it, a
- * target for its tasks, and ways to call: Google's client over gRPC and over REST, plain calls, plain HTTP.
- * Dispatch deadlines go by the same clock, so that they pass without waiting.
+ * The fixture of a Cloud Tasks case: a separate server, a clock that is frozen until the case advances it, and a task
+ * target. A case can call the server with Google's client over gRPC or REST, with raw RPCs, or with plain HTTP.
+ * Dispatch deadlines use the same clock, so they pass without real waiting.
  */
 import { CloudTasksClient } from '@google-cloud/tasks';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
@@ -27,23 +27,23 @@ export type TasksWorld = World &
     client(): CloudTasksClient;
     /** Google's client with `fallback: true`. */
     restClient(): Promise<CloudTasksClient>;
-    /** One RPC by its name, as in `CreateTask`, with nothing of a client library between. */
+    /** Calls one RPC by name, such as `CreateTask`, without a client library. */
     call(rpc: string, request: object): Promise<Json>;
-    /** One HTTP request: path and query, as in `/v2/projects/…`. */
+    /** Sends one HTTP request. `path` includes the query and starts with `/v2/projects/…`. */
     http(method: string, path: string, body?: unknown): Promise<Readonly<{ status: number; body: Json }>>;
     now(): number;
-    /** Moves time on, and waits for what follows from each step of it. With 0: for what is in flight. */
+    /** Advances the clock and waits for the work that each step triggers. With 0, it only waits for work in flight. */
     pass(milliseconds: number): Promise<void>;
-    /** The base URL that App Engine requests went to, by the routing that was asked for. */
+    /** The routing of each App Engine request that the server dispatched. */
     routings: readonly object[];
-    /** A server with other settings; it is closed with this world. */
+    /** Starts another server with different settings. It is closed together with this fixture. */
     other(settings: Pick<CloudTasksOptions, 'maxTaskBytes'>): Promise<TasksWorld>;
   }>;
 
 const PARENT = 'projects/demo-project/locations/us-central1';
 const START_MS = Date.parse('2027-01-01T00:00:00.000Z');
 
-/** Read once: every case has a server of its own. */
+/** Cached, because every case starts its own server. */
 let definition: ReturnType<typeof cloudTasksDefinition> | undefined;
 
 export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Promise<TasksWorld> {
@@ -65,7 +65,7 @@ export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Pro
     ...settings,
   });
   const closers: (() => Promise<unknown>)[] = [];
-  /** A request that the target leaves open is over when its deadline passes, and not before. */
+  /** Excludes requests that the target leaves open, because they end only when their deadline passes. */
   function busy(): number {
     return Math.max(tasks.inFlight() - target.hanging(), 0);
   }

@@ -1,4 +1,4 @@
-/** Calls as they are on the wire: unary ones, streams of answers, and Listen. */
+/** Raw gRPC calls to Firestore: unary calls, response streams and Listen. */
 import type { Readable } from 'node:stream';
 import {
   Client,
@@ -15,21 +15,23 @@ export type Answer = Readonly<Record<string, unknown>>;
 export type Listening = Readonly<{
   send(request: object): void;
   answers: readonly Answer[];
-  /** Resolves when an answer is as `is` says; rejects when the stream ends or some seconds pass without. */
+  /**
+   * Resolves with the next response that satisfies `is`. Rejects if the stream ends or stays idle for several seconds.
+   */
   until(is: (answer: Answer) => boolean, what: string): Promise<Answer>;
 }>;
 
 export type Calls = Readonly<{
-  /** All answers of a call: one for a unary method. Rejects with the status. */
+  /** Returns all responses of a call (one for a unary method). Rejects with the gRPC status. */
   call(method: string, request: object): Promise<readonly Answer[]>;
-  /** The first of them. */
+  /** Returns the first response of a call. */
   one(method: string, request: object): Promise<Answer>;
   listen(): Listening;
 }>;
 
-/** An answer that does not come is a failure of the case: longer than the 30 s of a lock that is not free. */
+/** A missing response fails the case. The deadline is longer than the 30 s wait for a held lock. */
 const DEADLINE_MS = 40_000;
-/** In looks, of which a process that gets no time makes none. */
+/** Counted in poll intervals, so that time in which the process gets no CPU does not count. */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 200;
 const ANY_SIZE = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 };
@@ -46,10 +48,10 @@ function methodOf(name: string): MethodDefinition<object, Answer> {
 export function connect(address: string, database: string): Calls & Readonly<{ close(): void }> {
   const client = new Client(address, credentials.createInsecure(), ANY_SIZE);
   const open: { cancel(): void }[] = [];
-  // As the client library does for an emulator: the call is its owner's.
+  // Authenticates as the owner, as the client library does for an emulator.
   const metadata = new Metadata();
   metadata.set('authorization', 'Bearer owner');
-  // As it does for every server: a stream is routed before its first request.
+  // The client library always sends this header, because a stream is routed before its first request.
   metadata.set('google-cloud-resource-prefix', database);
   const call = (name: string, request: object): Promise<readonly Answer[]> => {
     const { path, requestSerialize, responseDeserialize, requestStream, responseStream } = methodOf(name);
@@ -149,7 +151,7 @@ function listening(stream: Stream): Listening {
         await new Promise<void>((resolve) => {
           const timer = setTimeout(resolve, LOOK_MS);
           notify = () => {
-            // What has come is no wait.
+            // A response resets the idle timeout.
             waitedMs = -LOOK_MS;
             clearTimeout(timer);
             resolve();

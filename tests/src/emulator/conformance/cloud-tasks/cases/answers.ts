@@ -1,4 +1,4 @@
-/** What the answers of an HTTP target mean: success, failure, timeouts, redirects, Retry-After. */
+/** How Cloud Tasks treats an HTTP target's responses: success, failure, timeouts, redirects and Retry-After. */
 import assert from 'node:assert/strict';
 import { dispatchedHttp, headersOf } from '../dispatched.ts';
 import {
@@ -52,8 +52,9 @@ export const answerCases: readonly TasksCase[] = [
       },
     ),
   ),
-  // The reference says that a redirect "may be followed"; the recordings of the service show a 302 that is not.
-  of('does not follow a redirect', RECORDED, async (world) => {
+  // The reference says that a redirect "may be followed", but recordings of the service show that a 302 is not
+  // followed.
+  of('does not follow a redirect from an HTTP target', RECORDED, async (world) => {
     world.target.answer.with = (n) => (n === 0 ? { status: 302, headers: { location: '/elsewhere' } } : 200);
     await dispatchedHttp(world, {}, '/task');
     await world.pass(DAY_MS);
@@ -62,7 +63,7 @@ export const answerCases: readonly TasksCase[] = [
       ['/task', '/task'],
     );
   }),
-  of('an attempt that has no answer by its deadline has failed', TASK, timeout),
+  of('an attempt fails if it has no response by its deadline', TASK, timeout),
   of(
     'a timeout counts as a retry and not as an execution, with the previous response 504',
     RECORDED,
@@ -73,7 +74,7 @@ export const answerCases: readonly TasksCase[] = [
       assert.deepEqual(each(world, 'taskpreviousresponse'), [undefined, '504']);
     },
   ),
-  of('an attempt by default ends after ten minutes', TASK, async (world) => {
+  of('an attempt times out after ten minutes by default', TASK, async (world) => {
     world.target.answer.with = () => 'hang';
     await dispatchedHttp(world);
     await world.pass(599_999);
@@ -81,7 +82,7 @@ export const answerCases: readonly TasksCase[] = [
     await world.pass(1_000);
     assert.equal(world.target.received.length, 2);
   }),
-  of('a target that refuses the connection is tried again', HTTP_REQUEST, async (world) => {
+  of('retries a task whose target refuses the connection', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     await createTask(world, { httpRequest: { url: 'http://127.0.0.1:1/' } }, 't');
     await world.pass(10_000);
@@ -102,7 +103,7 @@ export const answerCases: readonly TasksCase[] = [
       },
     ),
   ),
-  of('takes a date in Retry-After', HTTP_REQUEST, async (world) => {
+  of('accepts a date in Retry-After', HTTP_REQUEST, async (world) => {
     const at = new Date(world.now() + 300_000).toUTCString();
     world.target.answer.with = (n) => (n === 0 ? { status: 503, headers: { 'retry-after': at } } : 200);
     const from = world.now();
@@ -110,7 +111,7 @@ export const answerCases: readonly TasksCase[] = [
     await world.pass(DAY_MS);
     assert.deepEqual(times(world, from), [0, 300_000]);
   }),
-  of('does not retry earlier than the backoff because of a Retry-After', HTTP_REQUEST, async (world) => {
+  of('waits for the full backoff if Retry-After is shorter', HTTP_REQUEST, async (world) => {
     await openQueue(world, { retryConfig: { minBackoff: seconds(60) } });
     world.target.answer.with = (n) => (n === 0 ? { status: 503, headers: { 'retry-after': '1' } } : 200);
     const from = world.now();

@@ -1,4 +1,4 @@
-/** What the handler of an App Engine task gets, and where the routing leads. */
+/** The request that an App Engine task's handler receives, and how the task is routed. */
 import assert from 'node:assert/strict';
 import { dispatchedAppEngine, headersOf, recording } from '../dispatched.ts';
 import { createTask, openQueue, refused, seconds, section, taskName, type TasksCase } from '../section.ts';
@@ -19,30 +19,38 @@ async function timeout(world: TasksWorld): Promise<void> {
 }
 
 export const dispatchAppEngineCases: readonly TasksCase[] = [
-  of('names the queue, the task and the schedule time', APP_ENGINE_HANDLER, async (world) => {
-    await dispatchedAppEngine(world);
-    assert.deepEqual([each(world, 'queuename'), each(world, 'taskname')], [['conformance'], ['t']]);
-    assert.equal(Number(each(world, 'tasketa')[0]) * 1_000, world.now());
-  }),
-  of('TaskRetryCount counts the retries: 0, 1, 2, 3, 4, 5', RECORDED, async (world) => {
+  of(
+    'sends the queue name, task name and schedule time in X-AppEngine headers',
+    APP_ENGINE_HANDLER,
+    async (world) => {
+      await dispatchedAppEngine(world);
+      assert.deepEqual([each(world, 'queuename'), each(world, 'taskname')], [['conformance'], ['t']]);
+      assert.equal(Number(each(world, 'tasketa')[0]) * 1_000, world.now());
+    },
+  ),
+  of('X-AppEngine-TaskRetryCount starts at 0 and increases with each retry', RECORDED, async (world) => {
     await recording(world, dispatchedAppEngine);
     assert.deepEqual(each(world, 'taskretrycount'), ['0', '1', '2', '3', '4', '5']);
   }),
-  of('TaskExecutionCount equals TaskRetryCount', RECORDED, async (world) => {
-    await recording(world, dispatchedAppEngine);
-    assert.deepEqual(each(world, 'taskexecutioncount'), ['0', '1', '2', '3', '4', '5']);
-  }),
-  of('TaskPreviousResponse is the last status from the second attempt on', RECORDED, async (world) => {
+  of(
+    'X-AppEngine-TaskExecutionCount equals the retry count if every attempt gets a response',
+    RECORDED,
+    async (world) => {
+      await recording(world, dispatchedAppEngine);
+      assert.deepEqual(each(world, 'taskexecutioncount'), ['0', '1', '2', '3', '4', '5']);
+    },
+  ),
+  of('X-AppEngine-TaskPreviousResponse has the previous status on each retry', RECORDED, async (world) => {
     await recording(world, dispatchedAppEngine);
     assert.deepEqual(each(world, 'taskpreviousresponse'), [undefined, '503', '404', '429', '500', '302']);
   }),
-  of('TaskRetryReason is App Error after an answer that is no success', RECORDED, async (world) => {
+  of('X-AppEngine-TaskRetryReason is App Error after an unsuccessful response', RECORDED, async (world) => {
     await recording(world, dispatchedAppEngine);
     const reasons = each(world, 'taskretryreason');
     assert.deepEqual(reasons, [undefined, ...Array.from({ length: 5 }, () => 'App Error')]);
   }),
   of(
-    'after a timeout the counts are 1 and 0, the previous response 0, the reason Instance Unavailable',
+    'a timeout counts as a retry but not an execution, with the reason Instance Unavailable',
     RECORDED,
     async (world) => {
       await timeout(world);
@@ -54,13 +62,17 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('the User-Agent is that of App Engine', RECORDED, async (world) => {
+  of('the default User-Agent of an App Engine request is AppEngine-Google', RECORDED, async (world) => {
     assert.equal((await dispatchedAppEngine(world)).headers['user-agent'], AGENT);
   }),
-  of('sends a User-Agent of the caller with its own appended', APP_ENGINE_REQUEST, async (world) => {
-    const { headers } = await dispatchedAppEngine(world, { headers: { 'User-Agent': 'mine' } });
-    assert.equal(headers['user-agent'], `mine ${AGENT}`);
-  }),
+  of(
+    "appends App Engine's User-Agent to the caller's in the dispatched request",
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      const { headers } = await dispatchedAppEngine(world, { headers: { 'User-Agent': 'mine' } });
+      assert.equal(headers['user-agent'], `mine ${AGENT}`);
+    },
+  ),
   of(
     'the Content-Type of a body is application/octet-stream by default',
     APP_ENGINE_REQUEST,
@@ -71,33 +83,37 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('sends the Content-Type of the caller', APP_ENGINE_REQUEST, async (world) => {
+  of("sends the caller's Content-Type to App Engine", APP_ENGINE_REQUEST, async (world) => {
     const headers = { 'Content-Type': 'application/json' };
     assert.equal(
       (await dispatchedAppEngine(world, { headers, body: Buffer.from('{}') })).headers['content-type'],
       'application/json',
     );
   }),
-  of('lets no caller set Host, X-Google-* or X-AppEngine-*', APP_ENGINE_REQUEST, async (world) => {
-    const { headers } = await dispatchedAppEngine(world, {
-      headers: {
-        Host: 'forged.example',
-        'X-Google-A': 'forged',
-        'X-AppEngine-TaskName': 'forged',
-        'x-appengine-b': 'forged',
-      },
-    });
-    assert.equal(headers['x-appengine-taskname'], 't');
-    assert.deepEqual([headers['x-google-a'], headers['x-appengine-b']], [undefined, undefined]);
-    assert.notEqual(headers.host, 'forged.example');
-  }),
+  of(
+    'ignores caller values for the Host, X-Google-* and X-AppEngine-* headers',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      const { headers } = await dispatchedAppEngine(world, {
+        headers: {
+          Host: 'forged.example',
+          'X-Google-A': 'forged',
+          'X-AppEngine-TaskName': 'forged',
+          'x-appengine-b': 'forged',
+        },
+      });
+      assert.equal(headers['x-appengine-taskname'], 't');
+      assert.deepEqual([headers['x-google-a'], headers['x-appengine-b']], [undefined, undefined]);
+      assert.notEqual(headers.host, 'forged.example');
+    },
+  ),
   of('sends the relative URI to the service', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await dispatchedAppEngine(world, { relativeUri: '/a/b?c=d' })).url, '/a/b?c=d');
   }),
-  of('sends path / where there is no relative URI', APP_ENGINE_REQUEST, async (world) => {
+  of('sends the path / if there is no relative URI', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await dispatchedAppEngine(world)).url, '/');
   }),
-  of('sends to the default service where there is no routing', APP_ENGINE_REQUEST, async (world) => {
+  of('sends to the default service if there is no routing', APP_ENGINE_REQUEST, async (world) => {
     await dispatchedAppEngine(world);
     assert.deepEqual(world.routings, [{}]);
   }),
@@ -106,7 +122,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
     await dispatchedAppEngine(world, { appEngineRouting });
     assert.deepEqual(world.routings, [appEngineRouting]);
   }),
-  of('the routing override of the queue takes the place of the routing of the task', QUEUE, async (world) => {
+  of("the queue's routing override replaces the task's routing", QUEUE, async (world) => {
     await openQueue(world, { appEngineRoutingOverride: { service: 'override' } });
     await createTask(world, {
       appEngineHttpRequest: { appEngineRouting: { service: 'worker', version: 'v1' } },
@@ -120,7 +136,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.deepEqual([world.target.received.length, world.routings], [1, []]);
   }),
-  of('does not follow a redirect', APP_ENGINE_REQUEST, async (world) => {
+  of('does not follow a redirect from App Engine', APP_ENGINE_REQUEST, async (world) => {
     world.target.answer.with = (n) => (n === 0 ? { status: 302, headers: { location: '/elsewhere' } } : 200);
     await dispatchedAppEngine(world, { relativeUri: '/task' });
     await world.pass(DAY_MS);
@@ -129,7 +145,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
       ['/task', '/task'],
     );
   }),
-  of('any 2xx is success', APP_ENGINE_REQUEST, async (world) => {
+  of('a 204 response from App Engine is a success', APP_ENGINE_REQUEST, async (world) => {
     world.target.answer.with = () => 204;
     await dispatchedAppEngine(world);
     await refused(world.call('GetTask', { name: taskName(world, 't') }), 'NOT_FOUND');

@@ -1,4 +1,4 @@
-/** What the target of an HTTP task gets. */
+/** The request that an HTTP task's target receives. */
 import assert from 'node:assert/strict';
 import { dispatchedHttp, headersOf, recording } from '../dispatched.ts';
 import { createTask, later, openQueue, seconds, section, type TasksCase } from '../section.ts';
@@ -15,31 +15,35 @@ const RESERVED = {
 };
 
 export const dispatchHttpCases: readonly TasksCase[] = [
-  of('names the queue, the task and the schedule time', HTTP_HANDLER, async (world) => {
-    await openQueue(world);
-    await createTask(world, { scheduleTime: later(world, 1_250) }, 't');
-    await world.pass(2_000);
-    assert.deepEqual([each(world, 'queuename'), each(world, 'taskname')], [['conformance'], ['t']]);
-    assert.equal(Number(each(world, 'tasketa')[0]) * 1_000, world.now() - 750);
-  }),
-  of('TaskRetryCount counts the retries: 0, 1, 2, 3, 4, 5', RECORDED, async (world) => {
+  of(
+    'sends the queue name, task name and schedule time in X-CloudTasks headers',
+    HTTP_HANDLER,
+    async (world) => {
+      await openQueue(world);
+      await createTask(world, { scheduleTime: later(world, 1_250) }, 't');
+      await world.pass(2_000);
+      assert.deepEqual([each(world, 'queuename'), each(world, 'taskname')], [['conformance'], ['t']]);
+      assert.equal(Number(each(world, 'tasketa')[0]) * 1_000, world.now() - 750);
+    },
+  ),
+  of('X-CloudTasks-TaskRetryCount starts at 0 and increases with each retry', RECORDED, async (world) => {
     await recording(world, dispatchedHttp);
     assert.deepEqual(each(world, 'taskretrycount'), ['0', '1', '2', '3', '4', '5']);
   }),
-  of('TaskExecutionCount does not count 5xx answers: 0, 0, 1, 2, 2, 3', RECORDED, async (world) => {
+  of('X-CloudTasks-TaskExecutionCount does not count 5xx responses', RECORDED, async (world) => {
     await recording(world, dispatchedHttp);
     assert.deepEqual(each(world, 'taskexecutioncount'), ['0', '0', '1', '2', '2', '3']);
   }),
-  of('TaskPreviousResponse is the last status from the second attempt on', RECORDED, async (world) => {
+  of('X-CloudTasks-TaskPreviousResponse has the previous status on each retry', RECORDED, async (world) => {
     await recording(world, dispatchedHttp);
     assert.deepEqual(each(world, 'taskpreviousresponse'), [undefined, '503', '404', '429', '500', '302']);
   }),
-  of('TaskRetryReason comes with retries alone', HTTP_HANDLER, async (world) => {
+  of('X-CloudTasks-TaskRetryReason is sent only on retries', HTTP_HANDLER, async (world) => {
     await recording(world, dispatchedHttp);
     const [first, ...others] = each(world, 'taskretryreason');
     assert.deepEqual([first, others.every((reason) => reason !== undefined)], [undefined, true]);
   }),
-  of('TaskETA of a retry is its own schedule time', HTTP_HANDLER, async (world) => {
+  of("X-CloudTasks-TaskETA on a retry is the retry's schedule time", HTTP_HANDLER, async (world) => {
     await openQueue(world, { retryConfig: { minBackoff: seconds(10) } });
     world.target.answer.with = (n) => (n === 0 ? 500 : 200);
     const from = world.now();
@@ -53,11 +57,11 @@ export const dispatchHttpCases: readonly TasksCase[] = [
   of('the User-Agent is Google-Cloud-Tasks', RECORDED, async (world) => {
     assert.equal((await dispatchedHttp(world)).headers['user-agent'], 'Google-Cloud-Tasks');
   }),
-  of('replaces a User-Agent of the caller', HTTP_REQUEST, async (world) => {
+  of("replaces the caller's User-Agent", HTTP_REQUEST, async (world) => {
     const { headers } = await dispatchedHttp(world, { headers: { 'user-agent': 'mine' } });
     assert.equal(headers['user-agent'], 'Google-Cloud-Tasks');
   }),
-  of('computes Host and Content-Length, whatever the caller says', HTTP_REQUEST, async (world) => {
+  of("computes Host and Content-Length, ignoring the caller's values", HTTP_REQUEST, async (world) => {
     const headers = { Host: 'forged.example', 'Content-Length': '999' };
     const received = await dispatchedHttp(world, { headers, body: Buffer.from('body') });
     assert.deepEqual(
@@ -66,7 +70,7 @@ export const dispatchHttpCases: readonly TasksCase[] = [
     );
   }),
   of(
-    'lets no caller set headers of the service: X-CloudTasks-*, X-Google-*, X-AppEngine-*',
+    'ignores caller values for the X-CloudTasks-*, X-Google-* and X-AppEngine-* headers',
     HTTP_REQUEST,
     async (world) => {
       const { headers } = await dispatchedHttp(world, { headers: RESERVED });
@@ -78,13 +82,13 @@ export const dispatchHttpCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('makes up no Content-Type', HTTP_REQUEST, async (world) => {
+  of('does not add a default Content-Type to an HTTP request', HTTP_REQUEST, async (world) => {
     assert.equal(
       (await dispatchedHttp(world, { body: Buffer.from('{}') })).headers['content-type'],
       undefined,
     );
   }),
-  of('sends the Content-Type and the headers of the caller', HTTP_REQUEST, async (world) => {
+  of("sends the caller's Content-Type and custom headers", HTTP_REQUEST, async (world) => {
     const headers = { 'Content-Type': 'application/json', 'X-Mine': 'a, b' };
     const received = await dispatchedHttp(world, { headers, body: Buffer.from('{}') });
     assert.deepEqual(
@@ -92,11 +96,11 @@ export const dispatchHttpCases: readonly TasksCase[] = [
       ['application/json', 'a, b'],
     );
   }),
-  of('sends the body byte by byte, text or not', HTTP_REQUEST, async (world) => {
+  of('sends a binary body unchanged', HTTP_REQUEST, async (world) => {
     const body = Buffer.from([0x1f, 0x8b, 0x08, 0x00, 0xff, 0xfe, 0x80]);
     assert.deepEqual((await dispatchedHttp(world, { body })).body, body);
   }),
-  of('sends path and query as they are', HTTP_REQUEST, async (world) => {
+  of('sends the path and query unchanged', HTTP_REQUEST, async (world) => {
     assert.equal((await dispatchedHttp(world, {}, '/a%20b/?c=%2Fd&e')).url, '/a%20b/?c=%2Fd&e');
   }),
   ...['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'].map((httpMethod) =>

@@ -1,4 +1,4 @@
-/** What becomes of attempts that are in flight while their queue or task changes. */
+/** The behavior of in-flight attempts when their queue or task changes. */
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import {
@@ -19,7 +19,7 @@ import type { TasksWorld } from '../world.ts';
 const of = section('While attempts are in flight');
 const HOUR_MS = 3_600_000;
 
-/** A task whose first attempt hangs until its deadline of 15 s, and whose others succeed. */
+/** Creates a task whose first attempt hangs until its 15 s deadline. Later attempts succeed. */
 async function hanging(world: TasksWorld, settings: object = {}): Promise<void> {
   await openQueue(world, settings);
   world.target.answer.with = (n) => (n === 0 ? 'hang' : 200);
@@ -30,18 +30,14 @@ async function hanging(world: TasksWorld, settings: object = {}): Promise<void> 
 const received = ({ target }: TasksWorld): number => target.received.length;
 
 export const inFlightCases: readonly TasksCase[] = [
-  of(
-    'the request is cancelled when its deadline has passed, and the target sees that',
-    TASK,
-    async (world) => {
-      await hanging(world, { retryConfig: { minBackoff: seconds(100) } });
-      assert.equal(world.target.hanging(), 1);
-      await world.pass(15_000);
-      for (let round = 0; round < 24_000 && world.target.hanging() > 0; round += 1) await wait(5);
-      assert.equal(world.target.hanging(), 0, 'the request is still open');
-    },
-  ),
-  of('a paused queue does not try a failed task again until it is resumed', METHODS, async (world) => {
+  of('closes the connection to the target when the dispatch deadline passes', TASK, async (world) => {
+    await hanging(world, { retryConfig: { minBackoff: seconds(100) } });
+    assert.equal(world.target.hanging(), 1);
+    await world.pass(15_000);
+    for (let round = 0; round < 24_000 && world.target.hanging() > 0; round += 1) await wait(5);
+    assert.equal(world.target.hanging(), 0, 'the request is still open');
+  }),
+  of('a paused queue does not retry a failed task until it is resumed', METHODS, async (world) => {
     await hanging(world);
     await world.call('PauseQueue', { name: world.queue });
     await world.pass(HOUR_MS);
@@ -50,7 +46,7 @@ export const inFlightCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(received(world), 2, 'not tried again after the queue was resumed');
   }),
-  of('an attempt that succeeds while its queue is paused ends the task', METHODS, async (world) => {
+  of('an attempt that succeeds while its queue is paused deletes the task', METHODS, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world, {}, 't');
@@ -61,19 +57,19 @@ export const inFlightCases: readonly TasksCase[] = [
     await world.pass(HOUR_MS);
     assert.equal(received(world), 1);
   }),
-  of('a task that is purged while it is dispatched is not tried again', METHODS, async (world) => {
+  of('a task that is purged during an attempt is not retried', METHODS, async (world) => {
     await hanging(world);
     await world.call('PurgeQueue', { name: world.queue });
     await world.pass(HOUR_MS);
     assert.equal(received(world), 1);
   }),
-  of('a task whose queue is deleted while it is dispatched is not tried again', METHODS, async (world) => {
+  of('a task whose queue is deleted during an attempt is not retried', METHODS, async (world) => {
     await hanging(world);
     await world.call('DeleteQueue', { name: world.queue });
     await world.pass(HOUR_MS);
     assert.equal(received(world), 1);
   }),
-  of('more dispatches at once, once they are allowed, go out at once', RATE_LIMITS, async (world) => {
+  of('raising maxConcurrentDispatches immediately dispatches waiting tasks', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxConcurrentDispatches: 1 } });
     world.target.answer.with = () => 'hang';
     for (let n = 0; n < 4; n += 1) await createTask(world);
@@ -85,7 +81,7 @@ export const inFlightCases: readonly TasksCase[] = [
     await world.pass(1_000);
     assert.equal(received(world), 3);
   }),
-  of('fewer attempts, once they are set, end a task at its next failure', RETRY_CONFIG, async (world) => {
+  of('lowering maxAttempts deletes a task at its next failure', RETRY_CONFIG, async (world) => {
     await openQueue(world, { retryConfig: { minBackoff: seconds(60), maxAttempts: 50 } });
     world.target.answer.with = () => 500;
     await createTask(world, {}, 't');
@@ -96,7 +92,7 @@ export const inFlightCases: readonly TasksCase[] = [
     assert.equal(received(world), 2);
     await refused(world.call('GetTask', byName(world, 't')), 'NOT_FOUND');
   }),
-  of('an attempt that hangs holds its place: the next task waits for its end', RATE_LIMITS, async (world) => {
+  of('a hanging attempt counts toward maxConcurrentDispatches until it ends', RATE_LIMITS, async (world) => {
     await openQueue(world, {
       rateLimits: { maxConcurrentDispatches: 1 },
       retryConfig: { minBackoff: seconds(600) },
@@ -108,7 +104,7 @@ export const inFlightCases: readonly TasksCase[] = [
     await world.pass(60_000);
     assert.deepEqual(times(world, from), [0, 20_000]);
   }),
-  of('while it runs, the last attempt has been dispatched and has no response', TASK, async (world) => {
+  of('lastAttempt has a dispatch time but no response time while the attempt runs', TASK, async (world) => {
     await openQueue(world, { retryConfig: { minBackoff: seconds(10), maxBackoff: seconds(10) } });
     world.target.answer.with = (n) => (n === 0 ? 500 : 'hang');
     await createTask(world, {}, 't');

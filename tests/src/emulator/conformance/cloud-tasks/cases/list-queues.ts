@@ -38,11 +38,11 @@ export const listQueuesCases: readonly TasksCase[] = [
     const second = await page(world, { pageSize: 2, pageToken: first.next });
     assert.deepEqual([first.ids, second.ids, second.next], [['a', 'b'], ['c'], '']);
   }),
-  of('returns no queues of another location', LIST_QUEUES, async (world) => {
+  of('ListQueues omits queues in another location', LIST_QUEUES, async (world) => {
     await open(world, 'a');
     assert.deepEqual((await page(world, { parent: 'projects/demo-project/locations/europe-west1' })).ids, []);
   }),
-  of('returns no queues that were deleted', LIST_QUEUES, async (world) => {
+  of('ListQueues omits deleted queues', LIST_QUEUES, async (world) => {
     await open(world, 'a', 'b');
     await world.call('DeleteQueue', { name: `${world.parent}/queues/a` });
     assert.deepEqual((await page(world, {})).ids, ['b']);
@@ -51,13 +51,13 @@ export const listQueuesCases: readonly TasksCase[] = [
     await open(world, 'a');
     assert.deepEqual((await page(world, { pageSize: 9_801 })).ids, ['a']);
   }),
-  of('answers INVALID_ARGUMENT for a negative page size', LIST_QUEUES, async (world) => {
+  of('ListQueues returns INVALID_ARGUMENT for a negative page size', LIST_QUEUES, async (world) => {
     await refused(page(world, { pageSize: -1 }), 'INVALID_ARGUMENT');
   }),
-  of('answers INVALID_ARGUMENT for a page token that is none', LIST_QUEUES, async (world) => {
+  of('ListQueues returns INVALID_ARGUMENT for a malformed page token', LIST_QUEUES, async (world) => {
     await refused(page(world, { pageToken: 'nonsense' }), 'INVALID_ARGUMENT');
   }),
-  of('accepts a page token for two hours, and no longer', LIST_QUEUES, async (world) => {
+  of('a ListQueues page token expires after two hours', LIST_QUEUES, async (world) => {
     await open(world, 'a', 'b');
     const { next } = await page(world, { pageSize: 1 });
     await world.pass(2 * HOUR_MS);
@@ -65,16 +65,20 @@ export const listQueuesCases: readonly TasksCase[] = [
     await world.pass(1);
     await refused(page(world, { pageSize: 1, pageToken: next }), 'INVALID_ARGUMENT');
   }),
-  of('answers INVALID_ARGUMENT for a parent that is no location', LIST_QUEUES, async (world) => {
-    await refused(page(world, { parent: 'projects/p' }), 'INVALID_ARGUMENT');
-  }),
-  of('filters by the state', LIST_QUEUES_FILTER, async (world) => {
+  of(
+    'ListQueues returns INVALID_ARGUMENT for a parent that is not a location',
+    LIST_QUEUES,
+    async (world) => {
+      await refused(page(world, { parent: 'projects/p' }), 'INVALID_ARGUMENT');
+    },
+  ),
+  of('ListQueues filters by state', LIST_QUEUES_FILTER, async (world) => {
     await open(world, 'a', 'b', 'c');
     await world.call('PauseQueue', { name: `${world.parent}/queues/b` });
     assert.deepEqual((await page(world, { filter: 'state: PAUSED' })).ids, ['b']);
     assert.deepEqual((await page(world, { filter: 'state != PAUSED' })).ids, ['a', 'c']);
   }),
-  of('filters by comparing numbers', LIST_QUEUES_FILTER, async (world) => {
+  of('ListQueues filters by numeric comparisons', LIST_QUEUES_FILTER, async (world) => {
     for (const [id, maxDispatchesPerSecond] of [
       ['a', 1],
       ['b', 10],
@@ -95,7 +99,7 @@ export const listQueuesCases: readonly TasksCase[] = [
       ['bc', 'bc', 'a', 'ab', 'b'],
     );
   }),
-  of('filters by several conditions', LIST_QUEUES_FILTER, async (world) => {
+  of('ListQueues filters by several conditions', LIST_QUEUES_FILTER, async (world) => {
     for (const [id, maxAttempts] of [
       ['a', 1],
       ['b', 2],
@@ -109,14 +113,14 @@ export const listQueuesCases: readonly TasksCase[] = [
     assert.deepEqual(ids, ['b']);
   }),
   of(
-    'answers INVALID_ARGUMENT for a filter by a field that queues do not have',
+    'ListQueues returns INVALID_ARGUMENT for a filter on an unknown field',
     LIST_QUEUES_FILTER,
     async (world) => {
       await refused(page(world, { filter: 'colour = red' }), 'INVALID_ARGUMENT', /colour/);
     },
   ),
   of(
-    'answers INVALID_ARGUMENT when the filter changes between two pages',
+    'ListQueues returns INVALID_ARGUMENT if the filter changes between pages',
     LIST_QUEUES_FILTER,
     async (world) => {
       await open(world, 'a', 'b');

@@ -1,4 +1,7 @@
-/** What the service does and the embedded server does not: it says so, and keeps nothing that it would not honour. */
+/**
+ * Features of the service that the embedded server does not support. It returns an error instead of storing a setting
+ * that it would ignore.
+ */
 import assert from 'node:assert/strict';
 import { createTask, get, openQueue, refusedHere, type TasksCase } from '../section.ts';
 import { HTTP_REQUEST, METHODS, QUEUE } from '../sources.ts';
@@ -8,7 +11,7 @@ const EMAIL = 'invoker@demo-project.iam.gserviceaccount.com';
 
 const logged = { stackdriverLoggingConfig: { samplingRatio: 0.5 } };
 
-/** The error of the attempt, once the queue is known to be as it was. */
+/** Runs `attempt`, asserts that the queue is unchanged, and then rethrows the attempt's error. */
 async function unchanged(world: TasksWorld, attempt: () => Promise<unknown>): Promise<void> {
   const before = await get(world, 'GetQueue', world.queue);
   const ended = await attempt().then(
@@ -23,7 +26,7 @@ async function unchanged(world: TasksWorld, attempt: () => Promise<unknown>): Pr
 
 export const notServedCases: readonly TasksCase[] = [
   refusedHere(
-    'A queue that logs to Cloud Logging: this server refuses it, and makes none',
+    'this server rejects a queue with a Cloud Logging config and does not create it',
     QUEUE,
     async (world) => {
       try {
@@ -36,7 +39,7 @@ export const notServedCases: readonly TasksCase[] = [
     /stackdriver/,
   ),
   refusedHere(
-    'An update of what a queue logs: this server refuses it, and changes nothing',
+    "this server rejects an update of a queue's logging config and changes nothing",
     QUEUE,
     async (world) => {
       await openQueue(world);
@@ -46,12 +49,13 @@ export const notServedCases: readonly TasksCase[] = [
     },
     /stackdriver/,
   ),
-  refusedHere('The locations of a project: this server refuses to list them', METHODS, async (world) => {
+  refusedHere('this server rejects ListLocations', METHODS, async (world) => {
     for await (const _ of world.client().listLocationsAsync({ name: 'projects/demo-project' })) return;
   }),
-  // Only Google can issue access tokens to its APIs: the embedded server refuses what it could only forge.
+  // Only Google can issue access tokens for its APIs, so the embedded server rejects the task instead of faking a
+  // token.
   refusedHere(
-    'A task with an OAuth token: this server refuses it, and keeps none',
+    'this server rejects a task with an OAuth token and does not store it',
     HTTP_REQUEST,
     async (world) => {
       await openQueue(world);

@@ -1,4 +1,4 @@
-/** Policies of queues. */
+/** IAM policies of queues. */
 import assert from 'node:assert/strict';
 import { openQueue, refused, section, type TasksCase } from '../section.ts';
 import { IAM, METHODS, POLICY } from '../sources.ts';
@@ -13,7 +13,7 @@ const set = (world: TasksWorld, policy: object) =>
   world.call('SetIamPolicy', { resource: world.queue, policy });
 
 export const policyCases: readonly TasksCase[] = [
-  make('A queue without a policy has an empty one', IAM, async (world) => {
+  make('GetIamPolicy returns an empty policy for a new queue', IAM, async (world) => {
     await openQueue(world);
     const { bindings, version } = await get(world);
     assert.deepEqual([bindings, version], [[], 0]);
@@ -24,23 +24,23 @@ export const policyCases: readonly TasksCase[] = [
     assert.deepEqual(answered['bindings'], [ENQUEUER]);
     assert.deepEqual(await get(world), answered);
   }),
-  make('An older etag is ABORTED', POLICY, async (world) => {
+  make('SetIamPolicy returns ABORTED for a stale etag', POLICY, async (world) => {
     await openQueue(world);
     const { etag } = await get(world);
     await set(world, { bindings: [ENQUEUER], etag });
     await refused(set(world, { bindings: [], etag }), 'ABORTED');
   }),
-  make('The policy of a queue that is not there is NOT_FOUND', METHODS, async (world) => {
+  make('GetIamPolicy and SetIamPolicy return NOT_FOUND for a missing queue', METHODS, async (world) => {
     await refused(get(world), 'NOT_FOUND');
     await refused(set(world, { bindings: [] }), 'NOT_FOUND');
   }),
-  make('TestIamPermissions gives permissions of queues and tasks', METHODS, async (world) => {
+  make('TestIamPermissions returns queue and task permissions', METHODS, async (world) => {
     await openQueue(world);
     const permissions = ['cloudtasks.queues.get', 'cloudtasks.tasks.create'];
     const answered = await world.call('TestIamPermissions', { resource: world.queue, permissions });
     assert.deepEqual(answered['permissions'], permissions);
   }),
-  make('TestIamPermissions of a queue that is not there is an empty list', IAM, async (world) => {
+  make('TestIamPermissions returns an empty list for a missing queue', IAM, async (world) => {
     const permissions = ['cloudtasks.queues.get'];
     const answered = await world.call('TestIamPermissions', { resource: world.queue, permissions });
     assert.deepEqual(answered['permissions'], []);

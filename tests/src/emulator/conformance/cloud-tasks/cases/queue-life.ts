@@ -46,18 +46,18 @@ export const queueLifeCases: readonly TasksCase[] = [
       );
     }),
   ]),
-  life('DeleteQueue answers NOT_FOUND for an unknown queue', RECORDED, async (world) => {
+  life('DeleteQueue returns NOT_FOUND for an unknown queue', RECORDED, async (world) => {
     await refused(remove(world), 'NOT_FOUND', GONE);
   }),
-  life('DeleteQueue answers NOT_FOUND the second time', RECORDED, async (world) => {
+  life('DeleteQueue returns NOT_FOUND the second time', RECORDED, async (world) => {
     await openAndRemove(world);
     await refused(remove(world), 'NOT_FOUND', GONE);
   }),
-  life('DeleteQueue answers INVALID_ARGUMENT for a badly formed name', QUEUE, async (world) => {
+  life('DeleteQueue returns INVALID_ARGUMENT for a malformed name', QUEUE, async (world) => {
     await refused(world.call('DeleteQueue', { name: 'q' }), 'INVALID_ARGUMENT');
   }),
   life(
-    'deletes a queue even if it has tasks in it, which are then never dispatched',
+    'DeleteQueue deletes a non-empty queue, and its tasks are never dispatched',
     DELETE_QUEUE,
     async (world) => {
       await openQueue(world);
@@ -69,22 +69,22 @@ export const queueLifeCases: readonly TasksCase[] = [
     },
   ),
   life(
-    'answers FAILED_PRECONDITION for the name of a queue that was deleted recently',
+    'CreateQueue returns FAILED_PRECONDITION for the name of a recently deleted queue',
     RECORDED,
     async (world) => {
       await openAndRemove(world);
       await refused(openQueue(world), 'FAILED_PRECONDITION', TOO_RECENT);
     },
   ),
-  // Newer pages of the REST reference say up to three days; the quotas page and the protos say seven.
-  life('frees the name of a deleted queue after seven days', QUOTAS, async (world) => {
+  // Newer pages of the REST reference say up to three days. The quotas page and the protos say seven.
+  life('the name of a deleted queue can be reused after seven days', QUOTAS, async (world) => {
     await openAndRemove(world);
     await world.pass(7 * DAY_MS - 1);
     await refused(openQueue(world), 'FAILED_PRECONDITION', TOO_RECENT);
     await world.pass(1);
     await openQueue(world);
   }),
-  life('UpdateQueue does not bring back a queue that was deleted recently', RECORDED, async (world) => {
+  life('UpdateQueue does not recreate a recently deleted queue', RECORDED, async (world) => {
     await openAndRemove(world);
     await refused(
       world.call('UpdateQueue', { queue: { name: world.queue } }),
@@ -92,11 +92,11 @@ export const queueLifeCases: readonly TasksCase[] = [
       TOO_RECENT,
     );
   }),
-  life('refuses tasks for a deleted queue', RECORDED, async (world) => {
+  life('CreateTask returns NOT_FOUND for a deleted queue', RECORDED, async (world) => {
     await openAndRemove(world);
     await refused(createTask(world), 'NOT_FOUND', NO_QUEUE);
   }),
-  life('a paused queue dispatches nothing, and takes tasks all the same', METHODS, async (world) => {
+  life('a paused queue accepts tasks but does not dispatch them', METHODS, async (world) => {
     await openQueue(world);
     const [paused] = await world.client().pauseQueue({ name: world.queue });
     assert.equal(paused.state, 'PAUSED');
@@ -104,7 +104,7 @@ export const queueLifeCases: readonly TasksCase[] = [
     await world.pass(DAY_MS);
     assert.equal(world.target.received.length, 0, 'a paused queue dispatched a task');
   }),
-  life('a resumed queue dispatches what has become due', METHODS, async (world) => {
+  life('a resumed queue dispatches the tasks that became due', METHODS, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world);
@@ -133,21 +133,21 @@ export const queueLifeCases: readonly TasksCase[] = [
     await world.pass(5_000);
     assert.equal(world.target.received.length, 0, 'a purged task was dispatched');
   }),
-  life('a purge leaves what is created after it', METHODS, async (world) => {
+  life('a purge does not delete tasks that are created after it', METHODS, async (world) => {
     await openQueue(world);
     await world.call('PurgeQueue', { name: world.queue });
     await createTask(world);
     await world.pass(0);
     assert.equal(world.target.received.length, 1);
   }),
-  life('the time of the last purge is unset at first, and then shown', QUEUE, async (world) => {
+  life('purgeTime is unset until the queue is purged', QUEUE, async (world) => {
     assert.equal((await openQueue(world)).purgeTime, null);
     await world.pass(61_000);
     await world.call('PurgeQueue', { name: world.queue });
     const { purgeTime } = await get(world, 'GetQueue', world.queue);
     assert.equal(Number(purgeTime?.seconds) * 1_000, world.now());
   }),
-  life('deletes a task that is 31 days old, dispatched or not', CREATE_QUEUE, async (world) => {
+  life('deletes a task after 31 days even if it is still being retried', CREATE_QUEUE, async (world) => {
     await openQueue(world, {
       retryConfig: { maxAttempts: -1, minBackoff: seconds(43_200), maxBackoff: seconds(43_200) },
     });

@@ -15,7 +15,7 @@ const countAt = (at: readonly number[], milliseconds: number): number =>
 
 export const rateCases: readonly TasksCase[] = [
   of(
-    'dispatches a burst, and then by the rate: 100 tasks at 1 per second in 90 seconds',
+    'dispatches an initial burst, and then one task per second at a rate of 1',
     RATE_LIMITS,
     async (world) => {
       const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 1 } });
@@ -31,14 +31,14 @@ export const rateCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('a rate below one per second', RATE_LIMITS, async (world) => {
+  of('supports a rate below one dispatch per second', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.1 } });
     await create(world, 13);
     const from = world.now();
     await world.pass(HOUR_MS);
     assert.deepEqual(times(world, from).slice(-3), [10_000, 20_000, 30_000]);
   }),
-  of('at the highest rate a burst goes out, and then one task every 2 ms', RATE_LIMITS, async (world) => {
+  of('at the maximum rate, dispatches a burst and then one task every 2 ms', RATE_LIMITS, async (world) => {
     const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
     await world.call('PauseQueue', { name: world.queue });
     await create(world, 120);
@@ -49,7 +49,7 @@ export const rateCases: readonly TasksCase[] = [
     const rest = Array.from({ length: 120 - burst }, (_, n) => (n + 1) * 2);
     assert.deepEqual(times(world, from).slice(burst), rest);
   }),
-  of('the bucket fills again while nothing is dispatched, up to the burst', RATE_LIMITS, async (world) => {
+  of('the token bucket refills up to the burst size while the queue is idle', RATE_LIMITS, async (world) => {
     const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 1 } });
     const burst = rateLimits['maxBurstSize'] ?? 0;
     await create(world, burst);
@@ -70,20 +70,20 @@ export const rateCases: readonly TasksCase[] = [
     const at = times(world, from);
     assert.deepEqual([at.length, countAt(at, 5_000), countAt(at, 10_000)], [20, 15, 20]);
   }),
-  of('never has more attempts in flight than are allowed at once', RATE_LIMITS, async (world) => {
+  of('never has more attempts in flight than maxConcurrentDispatches', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxConcurrentDispatches: 3 } });
     world.target.answer.with = () => 'hang';
     await create(world, 5);
     await world.pass(1_000);
     assert.equal(world.target.received.length, 3);
   }),
-  of('an attempt that ends makes room for the next', RATE_LIMITS, async (world) => {
+  of('a finished attempt frees its concurrency slot for the next task', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxConcurrentDispatches: 1 } });
     await create(world, 5);
     await world.pass(0);
     assert.equal(world.target.received.length, 5);
   }),
-  of('each queue has limits of its own', RATE_LIMITS, async (world) => {
+  of('each queue has separate rate limits', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.001 } });
     await openQueue(world, {}, 'fast');
     await create(world, 11);
@@ -97,8 +97,9 @@ export const rateCases: readonly TasksCase[] = [
       [10, 11],
     );
   }),
-  // The order is not promised. With one at a time and all of them due, the earlier schedule time goes first here.
-  of('dispatches every task once, whatever the order', PITFALLS, async (world) => {
+  // The order is not guaranteed. With one dispatch at a time and all tasks due, this server sends the earliest schedule
+  // time first.
+  of('dispatches every task exactly once, in any order', PITFALLS, async (world) => {
     await openQueue(world);
     for (const [id, milliseconds] of [
       ['late', 3_000],

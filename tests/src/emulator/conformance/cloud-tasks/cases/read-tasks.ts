@@ -1,4 +1,4 @@
-/** GetTask, ListTasks, DeleteTask: what is shown, pages, what is there no more. */
+/** GetTask, ListTasks and DeleteTask: views, pagination and deleted tasks. */
 import assert from 'node:assert/strict';
 import {
   byName,
@@ -56,18 +56,18 @@ export const readTaskCases: readonly TasksCase[] = [
       await refused(world.call(rpc, { name: 'tasks/t' }), 'INVALID_ARGUMENT');
     }),
   ]),
-  of('GetTask answers NOT_FOUND for a task that finished recently', RECORDED, async (world) => {
+  of('GetTask returns NOT_FOUND for a task that finished recently', RECORDED, async (world) => {
     await openQueue(world);
     await createTask(world, {}, 't');
     await world.pass(0);
     await refused(world.call('GetTask', byName(world, 't')), 'NOT_FOUND', GONE);
   }),
-  of('GetTask answers NOT_FOUND for a task that was deleted recently', RECORDED, async (world) => {
+  of('GetTask returns NOT_FOUND for a task that was deleted recently', RECORDED, async (world) => {
     await one(world);
     await world.client().deleteTask(byName(world, 't'));
     await refused(world.call('GetTask', byName(world, 't')), 'NOT_FOUND', GONE);
   }),
-  of('DeleteTask answers NOT_FOUND for a task that has been executed', METHODS, async (world) => {
+  of('DeleteTask returns NOT_FOUND for a task that has been executed', METHODS, async (world) => {
     await openQueue(world);
     await createTask(world, {}, 't');
     await world.pass(0);
@@ -79,7 +79,7 @@ export const readTaskCases: readonly TasksCase[] = [
     await world.pass(2 * HOUR_MS);
     assert.equal(world.target.received.length, 0);
   }),
-  of('a task that is deleted while it is dispatched is not tried again', METHODS, async (world) => {
+  of('a task that is deleted during an attempt is not retried', METHODS, async (world) => {
     await openQueue(world);
     world.target.answer.with = () => 'hang';
     await createTask(world, {}, 't');
@@ -88,26 +88,26 @@ export const readTaskCases: readonly TasksCase[] = [
     await world.pass(HOUR_MS);
     assert.equal(world.target.received.length, 1);
   }),
-  of('GetTask shows no body in the basic view, which is the default', TASK, async (world) => {
+  of('GetTask omits the body in the default BASIC view', TASK, async (world) => {
     await one(world);
     for (const responseView of ['BASIC', 'VIEW_UNSPECIFIED']) {
       const task = (await world.call('GetTask', { ...byName(world, 't'), responseView })) as Shown;
       assert.deepEqual([task.view, task.httpRequest?.body.length], ['BASIC', 0]);
     }
   }),
-  of('GetTask shows the body in the full view, byte by byte', TASK, async (world) => {
+  of('GetTask returns the exact body in the FULL view', TASK, async (world) => {
     await one(world);
     const task = await get(world, 'GetTask', taskName(world, 't'));
     assert.deepEqual([task.view, task.httpRequest?.body], ['FULL', BODY]);
   }),
-  of('CreateTask shows the body in the full view alone', METHODS, async (world) => {
+  of('CreateTask returns the body only in the FULL view', METHODS, async (world) => {
     await openQueue(world);
     const task = { scheduleTime: later(world, HOUR_MS), httpRequest: { url: world.target.url, body: BODY } };
     const [basic] = await world.client().createTask({ parent: world.queue, task });
     const [full] = await world.client().createTask({ parent: world.queue, task, responseView: 'FULL' });
     assert.deepEqual([basic.httpRequest?.body?.length ?? 0, full.httpRequest?.body?.length], [0, 4]);
   }),
-  of('ListTasks shows no bodies by default, and all of them in the full view', LIST_TASKS, async (world) => {
+  of('ListTasks returns bodies only in the FULL view', LIST_TASKS, async (world) => {
     await one(world);
     const sizes = async (responseView: string): Promise<unknown> =>
       (await page(world, { responseView })).tasks.map(({ httpRequest }) => httpRequest?.body.length);
@@ -151,15 +151,15 @@ export const readTaskCases: readonly TasksCase[] = [
       assert.notEqual(next, '');
     }
   }),
-  of('ListTasks answers INVALID_ARGUMENT for a negative page size', LIST_TASKS, async (world) => {
+  of('ListTasks returns INVALID_ARGUMENT for a negative page size', LIST_TASKS, async (world) => {
     await openQueue(world);
     await refused(page(world, { pageSize: -1 }), 'INVALID_ARGUMENT');
   }),
-  of('ListTasks answers INVALID_ARGUMENT for a page token that is none', LIST_TASKS, async (world) => {
+  of('ListTasks returns INVALID_ARGUMENT for a malformed page token', LIST_TASKS, async (world) => {
     await one(world);
     await refused(page(world, { pageToken: 'nonsense' }), 'INVALID_ARGUMENT');
   }),
-  of('ListTasks accepts a page token for two hours, and no longer', LIST_TASKS, async (world) => {
+  of('a ListTasks page token expires after two hours', LIST_TASKS, async (world) => {
     await openQueue(world);
     for (const id of ['a', 'b']) await createTask(world, { scheduleTime: later(world, 5 * HOUR_MS) }, id);
     const { next } = await page(world, { pageSize: 1 });
@@ -168,10 +168,10 @@ export const readTaskCases: readonly TasksCase[] = [
     await world.pass(1);
     await refused(page(world, { pageSize: 1, pageToken: next }), 'INVALID_ARGUMENT');
   }),
-  of('ListTasks answers NOT_FOUND for an unknown queue', RECORDED, async (world) => {
+  of('ListTasks returns NOT_FOUND for an unknown queue', RECORDED, async (world) => {
     await refused(page(world, {}), 'NOT_FOUND', NO_QUEUE);
   }),
-  of('ListTasks answers INVALID_ARGUMENT for a parent that is no queue', LIST_TASKS, async (world) => {
+  of('ListTasks returns INVALID_ARGUMENT for a parent that is not a queue', LIST_TASKS, async (world) => {
     await refused(page(world, { parent: world.parent }), 'INVALID_ARGUMENT');
   }),
 ];

@@ -30,14 +30,14 @@ export const restCases: readonly TasksCase[] = [
     assert.ok(created.name?.startsWith(`${world.queue}/tasks/`));
     assert.deepEqual(world.target.received[0]?.body, Buffer.from([0, 255]));
   }),
-  of('Google’s client gets gRPC codes of errors with fallback: true', ERRORS, async (world) => {
+  of('Google’s client reports gRPC error codes with fallback: true', ERRORS, async (world) => {
     const client = await world.restClient();
     await assert.rejects(client.getTask({ name: taskName(world, 't') }), (error: { code?: number }) => {
       assert.equal(error.code, 5);
       return true;
     });
   }),
-  of('POST …/queues creates a queue, whose settings are the body', CREATE_QUEUE, async (world) => {
+  of('POST …/queues creates a queue with the settings in the request body', CREATE_QUEUE, async (world) => {
     const { status, body } = await world.http('POST', `/v2/${world.parent}/queues`, {
       name: world.queue,
       rateLimits: { maxDispatchesPerSecond: 2.5 },
@@ -76,18 +76,18 @@ export const restCases: readonly TasksCase[] = [
       assert.deepEqual([status, body['state']], [200, verb === 'pause' ? 'PAUSED' : 'RUNNING']);
     }),
   ),
-  of('DELETE …/queues/Q deletes a queue and answers {}', METHODS, async (world) => {
+  of('DELETE …/queues/Q deletes a queue and returns {}', METHODS, async (world) => {
     await openQueue(world);
     assert.deepEqual(await world.http('DELETE', queuePath(world)), { status: 200, body: {} });
     assert.equal((await world.http('GET', queuePath(world))).status, 404);
   }),
-  of('POST …/tasks creates a task, whose body is base64', TASK, async (world) => {
+  of('POST …/tasks creates a task with a base64-encoded body', TASK, async (world) => {
     await openQueue(world);
     const { status } = await post(world, { httpRequest: { url: world.target.url, body: 'AP8=' } });
     await world.pass(0);
     assert.deepEqual([status, world.target.received[0]?.body], [200, Buffer.from([0, 255])]);
   }),
-  of('a body that is not base64 is answered 400', JSON_MAPPING, async (world) => {
+  of('returns 400 for a task body that is not base64', JSON_MAPPING, async (world) => {
     await openQueue(world);
     assert.equal(
       (await post(world, { httpRequest: { url: world.target.url, body: 'not base64!' } })).status,
@@ -95,7 +95,7 @@ export const restCases: readonly TasksCase[] = [
     );
   }),
   of(
-    'GET …/tasks/T shows times in RFC 3339, durations in seconds, and no defaults',
+    'GET …/tasks/T returns RFC 3339 times and durations in seconds, and omits default values',
     JSON_MAPPING,
     async (world) => {
       await openQueue(world);
@@ -141,7 +141,7 @@ export const restCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.deepEqual([status, body['dispatchCount'], world.target.received.length], [200, 1, 1]);
   }),
-  of('DELETE …/tasks/T deletes a task and answers {}', METHODS, async (world) => {
+  of('DELETE …/tasks/T deletes a task and returns {}', METHODS, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, HOUR_MS) }, 't');
     assert.deepEqual(await world.http('DELETE', queuePath(world, '/tasks/t')), { status: 200, body: {} });

@@ -1,4 +1,4 @@
-/** RunTask, which asks for no limits. */
+/** RunTask, which ignores the queue's limits. */
 import assert from 'node:assert/strict';
 import {
   byName,
@@ -18,14 +18,14 @@ const HOUR_MS = 3_600_000;
 const of = section('Running tasks by hand');
 
 export const runTaskCases: readonly TasksCase[] = [
-  of('dispatches a task before its schedule time', RUN_TASK, async (world) => {
+  of('RunTask dispatches a task before its schedule time', RUN_TASK, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, 10 * HOUR_MS) }, 't');
     await world.client().runTask(byName(world, 't'));
     await world.pass(0);
     assert.equal(world.target.received.length, 1);
   }),
-  of('dispatches a task of a paused queue', RUN_TASK, async (world) => {
+  of('RunTask dispatches a task in a paused queue', RUN_TASK, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world, {}, 't');
@@ -33,7 +33,7 @@ export const runTaskCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(world.target.received.length, 1);
   }),
-  of('dispatches a task although the rate is used up', RUN_TASK, async (world) => {
+  of("RunTask ignores the queue's rate limit", RUN_TASK, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.001 } });
     for (let n = 0; n < 10; n += 1) await createTask(world);
     await createTask(world, {}, 't');
@@ -42,7 +42,7 @@ export const runTaskCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(world.target.received.length, 11);
   }),
-  of('dispatches a task that is running already', RUN_TASK, async (world) => {
+  of('RunTask dispatches a task that is already running', RUN_TASK, async (world) => {
     await openQueue(world);
     world.target.answer.with = () => 'hang';
     await createTask(world, {}, 't');
@@ -51,7 +51,7 @@ export const runTaskCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(world.target.received.length, 2);
   }),
-  of('returns the task as dispatched, in the basic view by default', METHODS, async (world) => {
+  of('RunTask returns the dispatched task, in the BASIC view by default', METHODS, async (world) => {
     await openQueue(world);
     await createTask(
       world,
@@ -64,7 +64,7 @@ export const runTaskCases: readonly TasksCase[] = [
       [1, 0, 'BASIC', 0],
     );
   }),
-  of('deletes the task when it succeeds', RUN_TASK, async (world) => {
+  of('RunTask deletes the task if it succeeds', RUN_TASK, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, HOUR_MS) }, 't');
     await world.call('RunTask', byName(world, 't'));
@@ -72,7 +72,7 @@ export const runTaskCases: readonly TasksCase[] = [
     assert.equal(world.target.received.length, 1);
   }),
   of(
-    'schedules the task anew when it fails: the time of RunTask and the backoff',
+    'a task that fails under RunTask is rescheduled for the RunTask time plus the backoff',
     RUN_TASK,
     async (world) => {
       await openQueue(world, { retryConfig: { minBackoff: seconds(100) } });
@@ -98,7 +98,7 @@ export const runTaskCases: readonly TasksCase[] = [
       assert.deepEqual(times(world, from), [0, 100_000]);
     },
   ),
-  of('sends the target the schedule time that the task had', QUOTAS, async (world) => {
+  of("RunTask sends the task's original schedule time as its ETA", QUOTAS, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, HOUR_MS) }, 't');
     await world.call('RunTask', byName(world, 't'));
@@ -106,13 +106,13 @@ export const runTaskCases: readonly TasksCase[] = [
     const eta = world.target.received[0]?.headers['x-cloudtasks-tasketa'];
     assert.equal(Number(eta) * 1_000, world.now() + HOUR_MS);
   }),
-  of('answers NOT_FOUND for a task that has succeeded', RUN_TASK, async (world) => {
+  of('RunTask returns NOT_FOUND for a task that has succeeded', RUN_TASK, async (world) => {
     await openQueue(world);
     await createTask(world, {}, 't');
     await world.pass(0);
     await refused(world.call('RunTask', byName(world, 't')), 'NOT_FOUND');
   }),
-  of('answers NOT_FOUND for a task of a queue that is paused and purged', RUN_TASK, async (world) => {
+  of('RunTask returns NOT_FOUND for a task that was purged from a paused queue', RUN_TASK, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world, {}, 't');

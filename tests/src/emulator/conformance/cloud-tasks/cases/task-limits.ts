@@ -12,10 +12,10 @@ const withDeadline = async (world: TasksWorld, dispatchDeadline: object, target:
 };
 const APP_ENGINE = { appEngineHttpRequest: {} };
 const DAY_SECONDS = 86_400;
-/** Bytes of a task as stored, by a published probe of August 2026. */
+/** The maximum stored size of a task in bytes, according to a probe published in August 2026. */
 const MEASURED = 1_048_569;
 
-/** Bodies are sought for the largest task that is accepted: the rest of a task counts as well. */
+/** Searches for the largest accepted body, because the rest of the task also counts toward the limit. */
 async function largestBody(world: TasksWorld, cap: number, make: (body: Buffer) => object): Promise<number> {
   await openQueue(world);
   const accepts = async (bytes: number): Promise<boolean> => {
@@ -41,25 +41,25 @@ async function largestBody(world: TasksWorld, cap: number, make: (body: Buffer) 
 }
 
 export const taskLimitCases: readonly TasksCase[] = [
-  of('an HTTP task has 10 minutes by default', TASK, async (world) => {
+  of('the dispatch deadline of an HTTP task is 10 minutes by default', TASK, async (world) => {
     await openQueue(world);
     const { dispatchDeadline } = await createTask(world, { scheduleTime: later(world, 1_000) });
     assert.equal(dispatchDeadline.seconds, '600');
   }),
-  of('accepts 15 seconds for an HTTP task', TASK, async (world) => {
+  of('accepts a deadline of 15 seconds for an HTTP task', TASK, async (world) => {
     await withDeadline(world, seconds(15));
   }),
-  of('refuses less than 15 seconds for an HTTP task', TASK, async (world) => {
+  of('rejects a deadline below 15 seconds for an HTTP task', TASK, async (world) => {
     await refused(
       withDeadline(world, { seconds: '14', nanos: 999_000_000 }),
       'INVALID_ARGUMENT',
       /dispatchDeadline/,
     );
   }),
-  of('accepts 30 minutes for an HTTP task', TASK, async (world) => {
+  of('accepts a deadline of 30 minutes for an HTTP task', TASK, async (world) => {
     await withDeadline(world, seconds(1_800));
   }),
-  of('refuses more than 30 minutes for an HTTP task', TASK, async (world) => {
+  of('rejects a deadline above 30 minutes for an HTTP task', TASK, async (world) => {
     await refused(
       withDeadline(world, { seconds: '1800', nanos: 1_000_000 }),
       'INVALID_ARGUMENT',
@@ -67,7 +67,7 @@ export const taskLimitCases: readonly TasksCase[] = [
     );
   }),
   of(
-    'an App Engine task has 10 minutes by default, the deadline of automatic scaling',
+    'the dispatch deadline of an App Engine task is 10 minutes by default, as with automatic scaling',
     TASK,
     async (world) => {
       await openQueue(world);
@@ -78,29 +78,30 @@ export const taskLimitCases: readonly TasksCase[] = [
       assert.equal(dispatchDeadline.seconds, '600');
     },
   ),
-  of('takes 0 as the default for an App Engine task', TASK, async (world) => {
+  of('a deadline of 0 selects the default for an App Engine task', TASK, async (world) => {
     assert.equal((await withDeadline(world, seconds(0), APP_ENGINE)).dispatchDeadline.seconds, '600');
   }),
-  of('accepts 15 seconds for an App Engine task', TASK, async (world) => {
+  of('accepts a deadline of 15 seconds for an App Engine task', TASK, async (world) => {
     await withDeadline(world, seconds(15), APP_ENGINE);
   }),
-  of('refuses less than 15 seconds for an App Engine task', TASK, async (world) => {
+  of('rejects a deadline below 15 seconds for an App Engine task', TASK, async (world) => {
     await refused(withDeadline(world, seconds(14), APP_ENGINE), 'INVALID_ARGUMENT', /dispatchDeadline/);
   }),
-  of('accepts 24 hours and 15 seconds for an App Engine task', TASK, async (world) => {
+  of('accepts a deadline of 24 hours and 15 seconds for an App Engine task', TASK, async (world) => {
     await withDeadline(world, seconds(DAY_SECONDS + 15), APP_ENGINE);
   }),
-  of('refuses more than 24 hours and 15 seconds for an App Engine task', TASK, async (world) => {
+  of('rejects a deadline above 24 hours and 15 seconds for an App Engine task', TASK, async (world) => {
     await refused(
       withDeadline(world, { seconds: String(DAY_SECONDS + 15), nanos: 1_000_000 }, APP_ENGINE),
       'INVALID_ARGUMENT',
     );
   }),
-  of('cuts the deadline to milliseconds', TASK, async (world) => {
+  of('truncates the dispatch deadline to milliseconds', TASK, async (world) => {
     const { dispatchDeadline } = await withDeadline(world, { seconds: '20', nanos: 1_999_999 });
     assert.deepEqual(dispatchDeadline, { seconds: '20', nanos: 1_000_000 });
   }),
-  // Documents say 100 KB and 1 MB; a probe of the service found 1,048,569 bytes as stored, for both kinds of target.
+  // The documentation says both 100 KB and 1 MB. A probe of the service found a stored size of 1,048,569 bytes for both
+  // kinds of target.
   of('accepts an HTTP task of about 1 MB, and nothing larger', RECORDED, async (world) => {
     const { url } = world.target;
     const bytes = await largestBody(world, MEASURED, (body) => ({ httpRequest: { url, body } }));
@@ -110,7 +111,7 @@ export const taskLimitCases: readonly TasksCase[] = [
     const bytes = await largestBody(world, MEASURED, (body) => ({ appEngineHttpRequest: { body } }));
     assert.ok(bytes > MEASURED - 500, `the largest body has ${bytes} bytes`);
   }),
-  of('counts headers towards the size', RECORDED, async (world) => {
+  of('counts headers toward the task size limit', RECORDED, async (world) => {
     const { url } = world.target;
     const plain = await largestBody(world, MEASURED, (body) => ({ httpRequest: { url, body } }));
     const task = (headers: object) => ({
@@ -120,8 +121,9 @@ export const taskLimitCases: readonly TasksCase[] = [
     await createTask(world, task({}));
     await refused(createTask(world, task({ 'X-Mine': 'a' })), 'INVALID_ARGUMENT', /Task size too large/);
   }),
-  // The cap of the method's reference, as a setting of the server: a program that must be sure stays below it.
-  of('accepts a task of about 100 KB, and nothing larger, where that is the cap', METHODS, async (world) => {
+  // The method's reference gives this lower limit, which is available as a server setting. A program that must be safe
+  // stays below it.
+  of('accepts a task of at most about 100 KB if maxTaskBytes is 100 KB', METHODS, async (world) => {
     const smaller = await world.other({ maxTaskBytes: 100 * 1024 });
     const { url } = smaller.target;
     const bytes = await largestBody(smaller, 100 * 1024, (body) => ({ httpRequest: { url, body } }));
@@ -132,7 +134,7 @@ export const taskLimitCases: readonly TasksCase[] = [
     const url = `${world.target.url}/`.padEnd(2_083, 'a');
     await createTask(world, { httpRequest: { url } });
   }),
-  of('refuses a URL of 2,084 characters', HTTP_REQUEST, async (world) => {
+  of('rejects a URL of 2,084 characters', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     const url = `${world.target.url}/`.padEnd(2_084, 'a');
     await refused(createTask(world, { httpRequest: { url } }), 'INVALID_ARGUMENT', /2083/);
@@ -149,7 +151,7 @@ export const taskLimitCases: readonly TasksCase[] = [
       httpRequest: { url: world.target.url, headers: { 'X-Mine': 'a'.repeat(80 * 1024 - 7) } },
     });
   }),
-  of('refuses headers of 80 KB', HTTP_REQUEST, async (world) => {
+  of('rejects headers of 80 KB', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     const headers = { 'X-Mine': 'a'.repeat(80 * 1024 - 6) };
     await refused(

@@ -1,4 +1,4 @@
-/** CreateTask: what the requests of tasks may look like, for HTTP and for App Engine. */
+/** CreateTask: validation and defaults of HTTP and App Engine requests. */
 import assert from 'node:assert/strict';
 import { createTask, later, openQueue, refused, section, type TasksCase } from '../section.ts';
 import { APP_ENGINE_REQUEST, HTTP_REQUEST, RECORDED, TASK } from '../sources.ts';
@@ -22,28 +22,28 @@ const METHODS_WITH_BODY = { http: ['POST', 'PUT', 'PATCH'], appEngine: ['POST', 
 const ofHttp = section('Creating HTTP tasks');
 
 export const httpTargetCases: readonly TasksCase[] = [
-  ofHttp('answers INVALID_ARGUMENT for an empty URL', RECORDED, async (world) => {
+  ofHttp('returns INVALID_ARGUMENT for an empty URL', RECORDED, async (world) => {
     await refused(http(world, { url: '' }), 'INVALID_ARGUMENT', 'HttpRequest.url is required.');
   }),
-  ofHttp('answers INVALID_ARGUMENT for a URL without a scheme', RECORDED, async (world) => {
+  ofHttp('returns INVALID_ARGUMENT for a URL without a scheme', RECORDED, async (world) => {
     const text = "HttpTarget.url must start with 'http://' or 'https://'.";
     await refused(http(world, { url: 'a.example/task' }), 'INVALID_ARGUMENT', text);
   }),
-  ofHttp('answers INVALID_ARGUMENT for a URL of another scheme', RECORDED, async (world) => {
+  ofHttp('returns INVALID_ARGUMENT for a URL scheme other than http or https', RECORDED, async (world) => {
     const text = "HttpTarget.url must start with 'http://' or 'https://'.";
     await refused(http(world, { url: 'ftp://a.example/task' }), 'INVALID_ARGUMENT', text);
   }),
-  ofHttp('accepts a URL with a bad escape', RECORDED, async (world) => {
+  ofHttp('accepts a URL with an invalid percent escape', RECORDED, async (world) => {
     await http(world, { url: `${world.target.url}/%zz` });
   }),
   ofHttp('accepts an https URL', HTTP_REQUEST, async (world) => {
     await http(world, { url: 'https://a.example/task' });
   }),
-  ofHttp('answers INVALID_ARGUMENT for a task without a target', TASK, async (world) => {
+  ofHttp('returns INVALID_ARGUMENT for a task without a target', TASK, async (world) => {
     await openQueue(world);
     await refused(world.call('CreateTask', { parent: world.queue, task: {} }), 'INVALID_ARGUMENT');
   }),
-  ofHttp('the method is POST by default', HTTP_REQUEST, async (world) => {
+  ofHttp('the method of an HTTP task is POST by default', HTTP_REQUEST, async (world) => {
     assert.equal((await http(world, {}))?.httpMethod, 'POST');
   }),
   ...METHODS.map((httpMethod) =>
@@ -63,23 +63,27 @@ export const httpTargetCases: readonly TasksCase[] = [
       },
     ),
   ),
-  ofHttp('answers INVALID_ARGUMENT for a method that is none', HTTP_REQUEST, async (world) => {
+  ofHttp('returns INVALID_ARGUMENT for an unknown HTTP method', HTTP_REQUEST, async (world) => {
     await refused(http(world, { httpMethod: 99 }), 'INVALID_ARGUMENT');
   }),
-  ofHttp('shows the User-Agent that it will send, and makes up no Content-Type', RECORDED, async (world) => {
+  ofHttp('the created task has a User-Agent header and no default Content-Type', RECORDED, async (world) => {
     assert.deepEqual(
       { ...(await http(world, { body: BODY }))?.headers },
       { 'User-Agent': 'Google-Cloud-Tasks' },
     );
   }),
-  ofHttp('keeps a Content-Type and other headers of the caller', HTTP_REQUEST, async (world) => {
-    const headers = { 'Content-Type': 'application/json', 'X-Mine': 'a, b' };
-    assert.deepEqual(
-      { ...(await http(world, { headers, body: BODY }))?.headers },
-      { ...headers, 'User-Agent': 'Google-Cloud-Tasks' },
-    );
-  }),
-  ofHttp('answers INVALID_ARGUMENT for a header that cannot be sent', HTTP_REQUEST, async (world) => {
+  ofHttp(
+    "the created task keeps the caller's Content-Type and custom headers",
+    HTTP_REQUEST,
+    async (world) => {
+      const headers = { 'Content-Type': 'application/json', 'X-Mine': 'a, b' };
+      assert.deepEqual(
+        { ...(await http(world, { headers, body: BODY }))?.headers },
+        { ...headers, 'User-Agent': 'Google-Cloud-Tasks' },
+      );
+    },
+  ),
+  ofHttp('returns INVALID_ARGUMENT for an invalid header name or value', HTTP_REQUEST, async (world) => {
     await refused(http(world, { headers: { 'X-Mine': 'a\r\nX-Other: b' } }), 'INVALID_ARGUMENT');
     await refused(
       createTask(world, { httpRequest: { url: world.target.url, headers: { 'not a name': 'a' } } }),
@@ -91,29 +95,29 @@ export const httpTargetCases: readonly TasksCase[] = [
 const ofAppEngine = section('Creating App Engine tasks');
 
 export const appEngineTargetCases: readonly TasksCase[] = [
-  ofAppEngine('the relative URI is / where it is empty', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('the relative URI is / by default', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await appEngine(world, {}))?.relativeUri, '/');
   }),
-  ofAppEngine('accepts a path with a query', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('accepts a relative URI with a query', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await appEngine(world, { relativeUri: '/a/b?c=d' }))?.relativeUri, '/a/b?c=d');
   }),
   ofAppEngine(
-    'answers INVALID_ARGUMENT for a relative URI that does not begin with /',
+    'returns INVALID_ARGUMENT for a relative URI that does not begin with /',
     APP_ENGINE_REQUEST,
     async (world) => {
       await refused(appEngine(world, { relativeUri: 'a' }), 'INVALID_ARGUMENT', /relativeUri/);
     },
   ),
-  ofAppEngine('answers INVALID_ARGUMENT for a space in a relative URI', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('returns INVALID_ARGUMENT for a space in a relative URI', APP_ENGINE_REQUEST, async (world) => {
     await refused(appEngine(world, { relativeUri: '/a b' }), 'INVALID_ARGUMENT', /relativeUri/);
   }),
   ofAppEngine('accepts a relative URI of 2,083 characters', APP_ENGINE_REQUEST, async (world) => {
     await appEngine(world, { relativeUri: '/'.padEnd(2_083, 'a') });
   }),
-  ofAppEngine('refuses a relative URI of 2,084 characters', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('rejects a relative URI of 2,084 characters', APP_ENGINE_REQUEST, async (world) => {
     await refused(appEngine(world, { relativeUri: '/'.padEnd(2_084, 'a') }), 'INVALID_ARGUMENT', /2083/);
   }),
-  ofAppEngine('the method is POST by default', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('the method of an App Engine task is POST by default', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await appEngine(world, {}))?.httpMethod, 'POST');
   }),
   ...METHODS.map((httpMethod) =>
@@ -137,7 +141,7 @@ export const appEngineTargetCases: readonly TasksCase[] = [
     ),
   ),
   ofAppEngine(
-    'sets Content-Type and Content-Length where there is a body',
+    'sets Content-Type and Content-Length if there is a body',
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers = {} } = (await appEngine(world, { body: BODY })) ?? {};
@@ -147,21 +151,29 @@ export const appEngineTargetCases: readonly TasksCase[] = [
       );
     },
   ),
-  ofAppEngine('sets neither where there is none', APP_ENGINE_REQUEST, async (world) => {
-    const { headers = {} } = (await appEngine(world, {})) ?? {};
-    assert.deepEqual(Object.keys(headers), ['User-Agent']);
-  }),
-  ofAppEngine('appends its own to the User-Agent of the caller', APP_ENGINE_REQUEST, async (world) => {
-    const { headers = {} } = (await appEngine(world, { headers: { 'User-Agent': 'mine' } })) ?? {};
-    assert.equal(headers['User-Agent'], 'mine AppEngine-Google; (+http://code.google.com/appengine)');
-  }),
-  ofAppEngine('shows the host that the routing leads to', TASK, async (world) => {
+  ofAppEngine(
+    'does not set Content-Type or Content-Length if there is no body',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      const { headers = {} } = (await appEngine(world, {})) ?? {};
+      assert.deepEqual(Object.keys(headers), ['User-Agent']);
+    },
+  ),
+  ofAppEngine(
+    "appends App Engine's User-Agent to the caller's in the created task",
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      const { headers = {} } = (await appEngine(world, { headers: { 'User-Agent': 'mine' } })) ?? {};
+      assert.equal(headers['User-Agent'], 'mine AppEngine-Google; (+http://code.google.com/appengine)');
+    },
+  ),
+  ofAppEngine('returns the host that the routing resolves to', TASK, async (world) => {
     const request = await appEngine(world, {
       appEngineRouting: { service: 'worker', version: 'v1', instance: '2' },
     });
     assert.equal(request?.appEngineRouting['host'], '2.v1.worker.demo-project.appspot.com');
   }),
-  ofAppEngine('shows the host of the default service where there is no routing', TASK, async (world) => {
+  ofAppEngine("returns the default service's host if there is no routing", TASK, async (world) => {
     assert.equal((await appEngine(world, {}))?.appEngineRouting['host'], 'demo-project.appspot.com');
   }),
 ];

@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 
 type Claims = Readonly<Record<string, unknown>>;
 
-/** The claims of every token that arrived, each verified by the public key. */
+/** Verifies every received token with the public key, and returns the tokens' claims. */
 function claims({ target, identity }: TasksWorld): Claims[] {
   const [jwk] = identity.jwks().keys;
   const key = createPublicKey({ key: jwk ?? {}, format: 'jwk' });
@@ -36,7 +36,7 @@ async function dispatched(world: TasksWorld, request: object): Promise<void> {
 }
 
 export const tokenCases: readonly TasksCase[] = [
-  of('sends a signed token of the service account', HTTP_TOKEN, async (world) => {
+  of('sends a signed token for the service account', HTTP_TOKEN, async (world) => {
     await dispatched(world, { oidcToken: { serviceAccountEmail: EMAIL } });
     const [{ email, email_verified, iss } = {}] = claims(world);
     assert.deepEqual([email, email_verified, iss], [EMAIL, true, 'https://accounts.google.com']);
@@ -45,28 +45,24 @@ export const tokenCases: readonly TasksCase[] = [
     await dispatched(world, { oidcToken: { serviceAccountEmail: EMAIL } });
     assert.equal(claims(world)[0]?.['aud'], `${world.target.url}/task?a=b`);
   }),
-  of('the audience is that which was asked for', HTTP_REQUEST, async (world) => {
+  of('the token has the audience that the task specifies', HTTP_REQUEST, async (world) => {
     await dispatched(world, {
       oidcToken: { serviceAccountEmail: EMAIL, audience: 'https://service.example' },
     });
     assert.equal(claims(world)[0]?.['aud'], 'https://service.example');
   }),
-  of('takes the place of an Authorization header of the caller', HTTP_REQUEST, async (world) => {
+  of("the token replaces the caller's Authorization header", HTTP_REQUEST, async (world) => {
     await dispatched(world, {
       headers: { aUTHORIZATION: 'Bearer mine' },
       oidcToken: { serviceAccountEmail: EMAIL },
     });
     assert.equal(claims(world)[0]?.['email'], EMAIL);
   }),
-  of(
-    'sends an Authorization header of the caller where no token is asked for',
-    HTTP_REQUEST,
-    async (world) => {
-      await dispatched(world, { headers: { Authorization: 'Bearer mine' } });
-      assert.equal(world.target.received[0]?.headers.authorization, 'Bearer mine');
-    },
-  ),
-  of('every attempt has a token of its own, which has not expired', HTTP_TOKEN, async (world) => {
+  of("sends the caller's Authorization header if the task has no oidcToken", HTTP_REQUEST, async (world) => {
+    await dispatched(world, { headers: { Authorization: 'Bearer mine' } });
+    assert.equal(world.target.received[0]?.headers.authorization, 'Bearer mine');
+  }),
+  of('every attempt has an unexpired token', HTTP_TOKEN, async (world) => {
     await openQueue(world, {
       retryConfig: { minBackoff: { seconds: '3600' }, maxBackoff: { seconds: '3600' } },
     });
@@ -85,13 +81,13 @@ export const tokenCases: readonly TasksCase[] = [
       );
     }
   }),
-  of('refuses a token without a service account', HTTP_REQUEST, async (world) => {
+  of('rejects an oidcToken without a service account', HTTP_REQUEST, async (world) => {
     await refused(
       dispatched(world, { oidcToken: { audience: 'https://service.example' } }),
       'INVALID_ARGUMENT',
     );
   }),
-  of('refuses an address that is no service account', HTTP_REQUEST, async (world) => {
+  of('rejects an oidcToken whose email is not a service account', HTTP_REQUEST, async (world) => {
     await refused(
       dispatched(world, { oidcToken: { serviceAccountEmail: 'me@example.com' } }),
       'INVALID_ARGUMENT',

@@ -1,4 +1,4 @@
-/** UpdateQueue: masks, creation, what cannot be changed. */
+/** UpdateQueue: update masks, queue creation and read-only fields. */
 import assert from 'node:assert/strict';
 import {
   createTask,
@@ -34,7 +34,7 @@ const RETRIES = {
   },
 };
 
-/** The fields that a mask may name, by the part of a queue that has them, with a value for each. */
+/** A test value for each field that a mask can name, grouped by the parent message. */
 const FIELDS = {
   rateLimits: { maxDispatchesPerSecond: 9, maxConcurrentDispatches: 8 },
   retryConfig: {
@@ -56,7 +56,7 @@ const PATHS = (['rateLimits', 'retryConfig'] as const).flatMap((part) =>
 );
 
 export const updateQueueCases: readonly TasksCase[] = [
-  of('creates a queue that does not exist', UPDATE_QUEUE, async (world) => {
+  of('UpdateQueue creates a queue that does not exist', UPDATE_QUEUE, async (world) => {
     const [queue] = await world
       .client()
       .updateQueue({ queue: { name: world.queue, retryConfig: { maxAttempts: 3 } } });
@@ -67,12 +67,12 @@ export const updateQueueCases: readonly TasksCase[] = [
     of(`changes ${path} and nothing else`, UPDATE_QUEUE, async (world) => {
       const before = await openQueue(world, { ...RATES, ...RETRIES });
       const after = await update(world, { [part]: { [field]: value } }, path);
-      // What follows from the rate is picked by the service: here the burst is the same for both.
+      // The service derives the burst size from the rate. Both of these rates give the same burst size.
       assert.deepEqual(after, { ...before, [part]: { ...before[part], [field]: value } });
     }),
   ),
   of(
-    'replaces a part that the mask names whole: what is unset in it gets its default',
+    'a mask that names a whole message resets its unset fields to their defaults',
     UPDATE_QUEUE,
     async (world) => {
       await openQueue(world, { ...RATES, ...RETRIES });
@@ -85,7 +85,7 @@ export const updateQueueCases: readonly TasksCase[] = [
       assert.equal(rateLimits['maxDispatchesPerSecond'], 2, 'the other part was changed as well');
     },
   ),
-  of('updates all fields where the mask is empty', UPDATE_QUEUE, async (world) => {
+  of('updates all fields if the mask is empty', UPDATE_QUEUE, async (world) => {
     await openQueue(world, { ...RATES, ...RETRIES });
     const { retryConfig, rateLimits } = await update(world, { retryConfig: { maxAttempts: 5 } });
     assert.deepEqual(
@@ -115,14 +115,14 @@ export const updateQueueCases: readonly TasksCase[] = [
     assert.deepEqual([after?.['service'], after?.['version']], ['worker', 'v2']);
   }),
   of(
-    'takes the App Engine routing override away where the mask is empty and it is unset',
+    'an empty mask removes the App Engine routing override if the request omits it',
     UPDATE_QUEUE,
     async (world) => {
       await openQueue(world, { appEngineRoutingOverride: { service: 'worker' } });
       assert.equal((await update(world, {})).appEngineRoutingOverride, null);
     },
   ),
-  of('the routing override holds for tasks that were created before it', QUEUE, async (world) => {
+  of('a new routing override applies to existing tasks', QUEUE, async (world) => {
     await openQueue(world);
     const appEngineHttpRequest = { appEngineRouting: { service: 'own' } };
     await createTask(world, { scheduleTime: later(world, 1_000), appEngineHttpRequest });
@@ -135,7 +135,7 @@ export const updateQueueCases: readonly TasksCase[] = [
     assert.equal((await update(world, { state: 'PAUSED' })).state, 'RUNNING');
     assert.equal((await update(world, { state: 'PAUSED' }, 'state')).state, 'RUNNING');
   }),
-  of('ignores the burst size, which the service picks by the rate', RATE_LIMITS, async (world) => {
+  of('ignores maxBurstSize, which the service derives from the rate', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
     const { rateLimits } = await update(
       world,
@@ -144,7 +144,7 @@ export const updateQueueCases: readonly TasksCase[] = [
     );
     assert.equal(rateLimits['maxBurstSize'], 100);
   }),
-  of('picks another burst size with another rate', RATE_LIMITS, async (world) => {
+  of('changing the rate also changes maxBurstSize', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
     const { rateLimits } = await update(world, { rateLimits: { maxDispatchesPerSecond: 1 } }, 'rate_limits');
     assert.ok((rateLimits['maxBurstSize'] ?? 0) < 100, `still ${rateLimits['maxBurstSize']}`);
@@ -154,19 +154,23 @@ export const updateQueueCases: readonly TasksCase[] = [
     await world.call('PauseQueue', { name: world.queue });
     assert.equal((await update(world, { retryConfig: { maxAttempts: 2 } }, 'retry_config')).state, 'PAUSED');
   }),
-  of('answers INVALID_ARGUMENT for a path that a queue does not have', JSON_MAPPING, async (world) => {
+  of('UpdateQueue returns INVALID_ARGUMENT for an unknown mask path', JSON_MAPPING, async (world) => {
     await openQueue(world);
     await refused(update(world, {}, 'retry_config.nothing'), 'INVALID_ARGUMENT', /retry_config\.nothing/);
   }),
-  of('answers INVALID_ARGUMENT for a value out of range, and changes nothing', RATE_LIMITS, async (world) => {
-    const before = await openQueue(world, RATES);
-    await refused(
-      update(world, { rateLimits: { maxDispatchesPerSecond: 501 } }, 'rate_limits'),
-      'INVALID_ARGUMENT',
-    );
-    assert.deepEqual(await get(world, 'GetQueue', world.queue), before);
-  }),
-  of('answers INVALID_ARGUMENT for a badly formed name, and for none', UPDATE_QUEUE, async (world) => {
+  of(
+    'UpdateQueue returns INVALID_ARGUMENT for an out-of-range value and changes nothing',
+    RATE_LIMITS,
+    async (world) => {
+      const before = await openQueue(world, RATES);
+      await refused(
+        update(world, { rateLimits: { maxDispatchesPerSecond: 501 } }, 'rate_limits'),
+        'INVALID_ARGUMENT',
+      );
+      assert.deepEqual(await get(world, 'GetQueue', world.queue), before);
+    },
+  ),
+  of('UpdateQueue returns INVALID_ARGUMENT for a malformed or missing name', UPDATE_QUEUE, async (world) => {
     await refused(world.call('UpdateQueue', { queue: { name: 'q' } }), 'INVALID_ARGUMENT');
     await refused(world.call('UpdateQueue', {}), 'INVALID_ARGUMENT');
   }),
@@ -180,7 +184,7 @@ export const updateQueueCases: readonly TasksCase[] = [
     await world.pass(3_600_000);
     assert.deepEqual(times(world, from), [0, 10_000]);
   }),
-  of('a new rate applies to the tasks that wait', RATE_LIMITS, async (world) => {
+  of('a new rate applies to pending tasks', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.001 } });
     for (let n = 0; n < 12; n += 1) await createTask(world);
     await world.pass(1_000);

@@ -31,15 +31,15 @@ type Result = Readonly<{
 }>;
 
 export const aggregationCases: readonly FirestoreCase[] = [
-  make('count counts what the query finds', AGGREGATIONS, async (world) => {
+  make('count returns the number of matching documents', AGGREGATIONS, async (world) => {
     const c = await fill(world, { n: 1 }, { n: 2 }, { n: 3 }, {});
     assert.deepEqual((await c.count().get()).data(), { count: 4 });
     assert.deepEqual((await c.where('n', '>', 1).count().get()).data(), { count: 2 });
   }),
-  make('count of nothing is 0', AGGREGATIONS, async ({ db }) => {
+  make('count of an empty collection is 0', AGGREGATIONS, async ({ db }) => {
     assert.deepEqual((await db.collection('none').count().get()).data(), { count: 0 });
   }),
-  make('count goes with limit and offset', AGGREGATIONS, async (world) => {
+  make('count respects limit and offset', AGGREGATIONS, async (world) => {
     const c = await fill(world, {}, {}, {}, {});
     assert.deepEqual((await c.limit(3).count().get()).data(), { count: 3 });
     assert.deepEqual((await c.offset(3).count().get()).data(), { count: 1 });
@@ -49,7 +49,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const { result } = (await asked(world, { alias: 'k', count: { upTo: { value: '2' } } })) as Result;
     assert.equal(result.aggregateFields['k']?.['integerValue'], '2');
   }),
-  make('sum adds integers to an integer', AGGREGATE_FIELD, async (world) => {
+  make('sum of integers is an integer', AGGREGATE_FIELD, async (world) => {
     assert.deepEqual(await aggregated(await fill(world, { n: 1 }, { n: 2 }, { n: 39 }), { s: sum('n') }), {
       s: 42,
     });
@@ -59,7 +59,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const { result } = (await asked(world, { alias: 's', sum: { field: { fieldPath: 'n' } } })) as Result;
     assert.equal(result.aggregateFields['s']?.['doubleValue'], 3.5);
   }),
-  make('sum passes over what is no number', AGGREGATIONS, async (world) => {
+  make('sum ignores non-numeric values', AGGREGATIONS, async (world) => {
     const c = await fill(world, { n: 1 }, { n: '5' }, { n: null }, { n: [7] }, { n: 2 });
     assert.deepEqual(await aggregated(c, { s: sum('n') }), { s: 3 });
   }),
@@ -67,7 +67,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const c = await fill(world, { n: 1 }, { n: Number.NaN });
     assert.deepEqual(await aggregated(c, { s: sum('n'), a: average('n') }), { s: Number.NaN, a: Number.NaN });
   }),
-  make('sum of nothing is 0, average of nothing is null', AGGREGATE_FIELD, async (world) => {
+  make('Without numeric values, sum is 0 and average is null', AGGREGATE_FIELD, async (world) => {
     const c = await fill(world, { n: 'x' });
     assert.deepEqual(await aggregated(c, { s: sum('n'), a: average('n') }), { s: 0, a: null });
   }),
@@ -81,10 +81,14 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const c = await fill(world, { m: { n: 1 } }, { m: { n: 4 } });
     assert.deepEqual(await aggregated(c, { s: sum('m.n') }), { s: 5 });
   }),
-  make('Beside a sum, count counts only what has the field', AGGREGATIONS, async (world) => {
-    const c = await fill(world, { n: 1 }, { n: 'x' }, {});
-    assert.deepEqual(await aggregated(c, { k: count(), s: sum('n') }), { k: 2, s: 1 });
-  }),
+  make(
+    'count in a query with a sum counts only documents that have the summed field',
+    AGGREGATIONS,
+    async (world) => {
+      const c = await fill(world, { n: 1 }, { n: 'x' }, {});
+      assert.deepEqual(await aggregated(c, { k: count(), s: sum('n') }), { k: 2, s: 1 });
+    },
+  ),
   make('A sum past 64 bits is a double', AGGREGATIONS, async (world) => {
     const { commit, doc } = world;
     const n = int('9223372036854775807');
@@ -104,30 +108,30 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const all = Array.from({ length: 5 }, (_, i) => ({ alias: `k${i}`, count: {} }));
     await accepted(asked(world, ...all), 'five aggregations');
   }),
-  make('Six aggregations in one query answer INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
+  make('Six aggregations in one query return INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
     const all = Array.from({ length: 6 }, (_, i) => ({ alias: `k${i}`, count: {} }));
     await refused(asked(world, ...all), 'INVALID_ARGUMENT', 'six aggregations');
   }),
-  make('No aggregation answers INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
+  make('An aggregation query without aggregations returns INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
     await refused(asked(world), 'INVALID_ARGUMENT', 'a query without aggregations');
   }),
-  make('An alias that is given twice answers INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
+  make('A duplicate alias returns INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
     const twice = [1, 2].map(() => ({ alias: 'k', count: {} }));
     await refused(asked(world, ...twice), 'INVALID_ARGUMENT', 'two aliases k');
   }),
-  make('An up_to of 0 answers INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
+  make('An up_to of 0 returns INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
     await refused(
       asked(world, { alias: 'k', count: { upTo: { value: '0' } } }),
       'INVALID_ARGUMENT',
       'up_to 0',
     );
   }),
-  make('Aliases that are not given are field_1, field_2', AGGREGATIONS, async (world) => {
+  make('The default aliases are field_1 and field_2', AGGREGATIONS, async (world) => {
     await fill(world, { n: 1 });
     const { result } = (await asked(world, { count: {} }, { sum: { field: { fieldPath: 'n' } } })) as Result;
     assert.deepEqual(Object.keys(result.aggregateFields).sort(), ['field_1', 'field_2']);
   }),
-  make('The sum of doubles is of doubles', AGGREGATIONS, async (world) => {
+  make('A sum of doubles is a double even if it is a whole number', AGGREGATIONS, async (world) => {
     const { commit, doc } = world;
     await commit(
       { update: { name: doc('c/a'), fields: { n: double(2) } } },

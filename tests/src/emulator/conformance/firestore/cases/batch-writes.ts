@@ -1,4 +1,4 @@
-/** BatchWrite, and what the client does by it. */
+/** BatchWrite, and the client features that use it. */
 import assert from 'node:assert/strict';
 import type { Timestamp } from '@google-cloud/firestore';
 import { accepted, type FirestoreCase, int, of, refused } from '../expect.ts';
@@ -9,7 +9,7 @@ const wire = (time: Timestamp): object => ({ seconds: String(time.seconds), nano
 type Outcome = Readonly<{ status: readonly Readonly<{ code: number }>[]; writeResults: readonly unknown[] }>;
 
 export const batchWriteCases: readonly FirestoreCase[] = [
-  make('BatchWrite does each write by itself', METHODS, async ({ db, one, database, doc }) => {
+  make('BatchWrite applies each write independently', METHODS, async ({ db, one, database, doc }) => {
     await db.doc('c/a').set({ a: 1 });
     const writes = [
       { update: { name: doc('c/a'), fields: {} }, currentDocument: { exists: false } },
@@ -24,7 +24,7 @@ export const batchWriteCases: readonly FirestoreCase[] = [
     assert.equal((await db.doc('c/b').get()).exists, true);
   }),
   make(
-    'BatchWrite answers NOT_FOUND and FAILED_PRECONDITION for the writes concerned',
+    'BatchWrite reports NOT_FOUND and FAILED_PRECONDITION for the affected writes',
     METHODS,
     async (world) => {
       const { writeTime } = await world.db.doc('c/a').set({ a: 1 });
@@ -41,7 +41,7 @@ export const batchWriteCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'BatchWrite with two writes of one document answers INVALID_ARGUMENT',
+    'BatchWrite with two writes to one document returns INVALID_ARGUMENT',
     METHODS,
     async ({ one, database, doc }) => {
       const writes = [1, 2].map((n) => ({ update: { name: doc('c/a'), fields: { n: int(n) } } }));
@@ -53,7 +53,7 @@ export const batchWriteCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'The client’s BulkWriter writes 500 documents and reports the one that exists',
+    'The client’s BulkWriter creates 500 documents and fails only for the existing document',
     METHODS,
     async ({ db }) => {
       await db.doc('c/7').set({ i: -1 });
@@ -68,7 +68,7 @@ export const batchWriteCases: readonly FirestoreCase[] = [
       assert.equal((await db.collection('c').count().get()).data().count, 500);
     },
   ),
-  make('recursiveDelete deletes a document with all below it', TRANSACTIONS, async ({ db }) => {
+  make('recursiveDelete deletes a document and all of its descendants', TRANSACTIONS, async ({ db }) => {
     for (const path of ['c/a', 'c/a/s/1', 'c/a/s/1/t/2', 'c/ab/s/1']) await db.doc(path).set({});
     await accepted(db.recursiveDelete(db.doc('c/a')), 'recursiveDelete');
     assert.equal((await db.collectionGroup('s').get()).docs.map(({ ref }) => ref.path).join(), 'c/ab/s/1');

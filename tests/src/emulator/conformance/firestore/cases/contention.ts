@@ -1,6 +1,6 @@
 /**
- * Many clients and few documents. Each case has a limit of its own for what a slow server does not end, because its cases
- * run beside others.
+ * Many clients contend for a few documents. Each case has its own time limit, because a slow server may never finish
+ * and these cases run alongside others.
  */
 import assert from 'node:assert/strict';
 import { FieldValue, type Firestore } from '@google-cloud/firestore';
@@ -21,7 +21,7 @@ const increment = (db: Firestore, stopped: Stopped, maxAttempts?: number, thinkM
 
 const times = <T>(count: number, make: () => T): readonly T[] => Array.from({ length: count }, make);
 
-/** Each of the clients increments one after the other. */
+/** Each client runs `each` increments in sequence. */
 async function contended(clients: readonly Firestore[], each: number): Promise<void> {
   let [done, failed] = [0, 0];
   await within(
@@ -82,7 +82,7 @@ export const contentionCases: readonly FirestoreCase[] = [
     assert.ok((await db.collection('c').get()).docs.every((found) => found.get('n') === 20));
   }),
   make(
-    'Transactions with one attempt are done or answer ABORTED, and count right',
+    'Single-attempt transactions either commit or return ABORTED, and the counter matches the commits',
     CONTENTION,
     async ({ db }) => {
       let done = 0;
@@ -107,7 +107,7 @@ export const contentionCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    '10 workers that claim 60 jobs by a query each claim theirs once, and all end',
+    '10 workers that claim 60 jobs with a transactional query claim each job once',
     CONTENTION,
     async ({ db }) => {
       const batch = db.batch();
@@ -141,7 +141,7 @@ export const contentionCases: readonly FirestoreCase[] = [
       assert.equal(failed, 0, `${failed} claims failed for contention`);
     },
   ),
-  make('16 parallel claims of one document that is missing have one winner', CONTENTION, async ({ db }) => {
+  make('Exactly one of 16 parallel transactions creates a missing document', CONTENTION, async ({ db }) => {
     const wins: boolean[] = [];
     const claim = async (stopped: Stopped): Promise<void> => {
       const mark = unless(stopped, async (transaction) => {
@@ -159,7 +159,7 @@ export const contentionCases: readonly FirestoreCase[] = [
     assert.equal(wins.filter(Boolean).length, 1);
   }),
   make(
-    'Plain increments against transactions on the same document are not lost',
+    'No increment is lost if plain writes and transactions update the same document',
     CONTENTION,
     async ({ db }) => {
       const plain = (): Promise<unknown> =>

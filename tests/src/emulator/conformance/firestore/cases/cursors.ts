@@ -41,7 +41,7 @@ export const cursorCases: readonly FirestoreCase[] = [
     make(title, CURSORS, async (world) => found(query(await five(world)), want)),
   ),
   make(
-    'startAfter a snapshot goes on where the page before ended, also among equals',
+    'startAfter with a snapshot continues after the previous page, even among equal values',
     CURSORS,
     async (world) => {
       const query = (await five(world)).orderBy('n').limit(2);
@@ -50,19 +50,19 @@ export const cursorCases: readonly FirestoreCase[] = [
       assert.deepEqual([ids(first), ids(second)], ['a,b', 'c,d']);
     },
   ),
-  make('endBefore a snapshot', CURSORS, async (world) => {
+  make('endBefore with a snapshot ends before that document', CURSORS, async (world) => {
     const c = await five(world);
     const [, , third] = (await c.orderBy('n').get()).docs;
     await found(c.orderBy('n').endBefore(third), 'a,b');
   }),
-  make('A stream gives the documents one by one', QUERY, async (world) => {
+  make('A query stream yields the documents in order', QUERY, async (world) => {
     const seen: string[] = [];
     for await (const one of (await five(world)).orderBy('n').stream()) {
       seen.push((one as unknown as { id: string }).id);
     }
     assert.equal(seen.join(), 'a,b,c,d,e');
   }),
-  make('A query gives its read time, also when it finds nothing', QUERY, async ({ db, now }) => {
+  make('A query returns its read time even if it has no results', QUERY, async ({ db, now }) => {
     const { readTime } = await db.collection('none').get();
     assert.ok(
       Math.abs(readTime.toMillis() - now()) < 60_000,
@@ -77,7 +77,7 @@ export const cursorCases: readonly FirestoreCase[] = [
     assert.equal(skipped, 3);
   }),
   make(
-    'A cursor with more values than orders answers INVALID_ARGUMENT',
+    'A cursor with more values than orderBy clauses returns INVALID_ARGUMENT',
     QUERY,
     async ({ call, database }) => {
       const startAt = { values: [int(1), reference(`${database}/documents/c/a`), int(3)] };
@@ -90,7 +90,7 @@ export const cursorCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A cursor in __name__ that is no reference answers INVALID_ARGUMENT',
+    'A __name__ cursor that is not a reference returns INVALID_ARGUMENT',
     QUERY,
     async ({ call, database }) => {
       const orderBy = [{ field: { fieldPath: '__name__' }, direction: 'ASCENDING' }];

@@ -1,4 +1,4 @@
-/** Databases beside each other, methods that are not served, and names that are none. */
+/** Isolation between databases, unsupported methods and invalid resource names. */
 import assert from 'node:assert/strict';
 import { accepted, type FirestoreCase, of, refused, refusedHere } from '../expect.ts';
 import { METHODS, PIPELINES, QUOTAS } from '../sources.ts';
@@ -36,7 +36,7 @@ export const databaseCases: readonly FirestoreCase[] = [
     assert.equal((await other.doc('c/a').get()).exists, false);
   }),
   refusedHere(
-    'Write, the stream of the web and mobile clients: this server refuses it',
+    'This server rejects the Write stream, which web and mobile clients use',
     METHODS,
     'Write',
     ({ call, database: name }) => call('Write', { database: name }),
@@ -50,7 +50,7 @@ export const databaseCases: readonly FirestoreCase[] = [
   ),
   {
     ...refusedHere(
-      'ExecutePipeline, of the Enterprise edition: this server refuses it',
+      'This server rejects ExecutePipeline, an Enterprise edition method',
       PIPELINES,
       'ExecutePipeline',
       (world) => world.call('ExecutePipeline', pipeline(world)),
@@ -61,7 +61,7 @@ export const databaseCases: readonly FirestoreCase[] = [
     embeddedOnly: 'needs a database of the Enterprise edition',
   },
   database(
-    'RunQuery below a name that is no document answers INVALID_ARGUMENT',
+    'RunQuery with a parent that is not a document returns INVALID_ARGUMENT',
     METHODS,
     async ({ call, doc }) => {
       const structuredQuery = { from: [{ collectionId: 'c' }] };
@@ -72,10 +72,10 @@ export const databaseCases: readonly FirestoreCase[] = [
       );
     },
   ),
-  database('RunQuery without a query answers INVALID_ARGUMENT', METHODS, async (world) => {
+  database('RunQuery without a query returns INVALID_ARGUMENT', METHODS, async (world) => {
     await refused(world.call('RunQuery', { parent: root(world) }), 'INVALID_ARGUMENT', 'no query');
   }),
-  database('Commit to a name that is no database answers INVALID_ARGUMENT', METHODS, async ({ one }) => {
+  database('Commit with an invalid database name returns INVALID_ARGUMENT', METHODS, async ({ one }) => {
     await refused(
       one('Commit', { database: 'nonsense', writes: [] }),
       'INVALID_ARGUMENT',

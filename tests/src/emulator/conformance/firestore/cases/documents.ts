@@ -12,21 +12,25 @@ const keys = (document: Readonly<Record<string, unknown>>): string =>
     .join();
 
 export const documentCases: readonly FirestoreCase[] = [
-  make('GetDocument answers the document with its times', METHODS, async ({ db, one, doc }) => {
-    await db.doc('c/a').set({ n: 1 });
-    const found = await accepted(one('GetDocument', { name: doc('c/a') }), 'GetDocument');
-    assert.equal(found['name'], doc('c/a'));
-    assert.equal(keys(found), 'n');
-    assert.deepEqual(
-      found['createTime'],
-      found['updateTime'],
-      'create and update time of a new document differ',
-    );
-  }),
-  make('GetDocument of a missing document answers NOT_FOUND', CODES, async ({ one, doc }) => {
+  make(
+    'GetDocument returns the document with its create and update times',
+    METHODS,
+    async ({ db, one, doc }) => {
+      await db.doc('c/a').set({ n: 1 });
+      const found = await accepted(one('GetDocument', { name: doc('c/a') }), 'GetDocument');
+      assert.equal(found['name'], doc('c/a'));
+      assert.equal(keys(found), 'n');
+      assert.deepEqual(
+        found['createTime'],
+        found['updateTime'],
+        'create and update time of a new document differ',
+      );
+    },
+  ),
+  make('GetDocument of a missing document returns NOT_FOUND', CODES, async ({ one, doc }) => {
     await refused(one('GetDocument', { name: doc('c/none') }), 'NOT_FOUND', 'a missing document');
   }),
-  make('GetDocument answers only the fields of the mask', METHODS, async ({ db, one, doc }) => {
+  make('GetDocument returns only the fields in the mask', METHODS, async ({ db, one, doc }) => {
     await db.doc('c/a').set({ a: 1, b: { x: 1, y: 2 }, c: 3 });
     const mask = { fieldPaths: ['a', 'b.x', 'none'] };
     const found = await one('GetDocument', { name: doc('c/a'), mask });
@@ -35,11 +39,11 @@ export const documentCases: readonly FirestoreCase[] = [
       (found['fields'] as Record<string, { mapValue: { fields: object } }>)['b']?.mapValue ?? {};
     assert.deepEqual(Object.keys(fields ?? {}), ['x']);
   }),
-  make('GetDocument of the name of a collection answers INVALID_ARGUMENT', METHODS, async ({ one, doc }) => {
+  make('GetDocument with a collection name returns INVALID_ARGUMENT', METHODS, async ({ one, doc }) => {
     await refused(one('GetDocument', { name: doc('c') }), 'INVALID_ARGUMENT', 'the name of a collection');
   }),
   make(
-    'GetDocument with a mask that is no field path answers INVALID_ARGUMENT',
+    'GetDocument with an invalid field path in the mask returns INVALID_ARGUMENT',
     METHODS,
     async ({ db, one, doc }) => {
       await db.doc('c/a').set({ a: 1 });
@@ -47,7 +51,7 @@ export const documentCases: readonly FirestoreCase[] = [
       await refused(one('GetDocument', request), 'INVALID_ARGUMENT', 'the mask a..b');
     },
   ),
-  make('CreateDocument creates it under the ID that is given', METHODS, async (world) => {
+  make('CreateDocument creates the document with the given ID', METHODS, async (world) => {
     const request = {
       parent: parentOf(world),
       collectionId: 'c',
@@ -64,7 +68,7 @@ export const documentCases: readonly FirestoreCase[] = [
     assert.match(String(created['name']), /\/documents\/c\/[^/]+$/);
     assert.equal((await world.db.collection('c').get()).size, 1);
   }),
-  make('CreateDocument answers only the fields of the mask', METHODS, async (world) => {
+  make('CreateDocument returns only the fields in the mask', METHODS, async (world) => {
     const document = { fields: { a: int(1), b: int(2) } };
     const request = {
       parent: parentOf(world),
@@ -76,27 +80,31 @@ export const documentCases: readonly FirestoreCase[] = [
     assert.equal(keys(await accepted(world.one('CreateDocument', request), 'CreateDocument')), 'b');
     assert.deepEqual((await world.db.doc('c/a').get()).data(), { a: 1, b: 2 });
   }),
-  make('CreateDocument of a document that exists answers ALREADY_EXISTS', CODES, async (world) => {
+  make('CreateDocument of an existing document returns ALREADY_EXISTS', CODES, async (world) => {
     await world.db.doc('c/a').set({ n: 1 });
     const request = { parent: parentOf(world), collectionId: 'c', documentId: 'a', document: { fields: {} } };
     await refused(world.one('CreateDocument', request), 'ALREADY_EXISTS', 'a document that exists');
   }),
-  make('CreateDocument below a document creates it in its collection', METHODS, async (world) => {
-    const request = {
-      parent: world.doc('c/a'),
-      collectionId: 'sub',
-      documentId: 'b',
-      document: { fields: {} },
-    };
-    const created = await accepted(world.one('CreateDocument', request), 'CreateDocument');
-    assert.equal(created['name'], world.doc('c/a/sub/b'));
-  }),
-  make('CreateDocument with a name in the document answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make(
+    'CreateDocument with a document as its parent creates a document in a subcollection',
+    METHODS,
+    async (world) => {
+      const request = {
+        parent: world.doc('c/a'),
+        collectionId: 'sub',
+        documentId: 'b',
+        document: { fields: {} },
+      };
+      const created = await accepted(world.one('CreateDocument', request), 'CreateDocument');
+      assert.equal(created['name'], world.doc('c/a/sub/b'));
+    },
+  ),
+  make('CreateDocument with a name in the document returns INVALID_ARGUMENT', METHODS, async (world) => {
     const document = { name: world.doc('c/a'), fields: {} };
     const request = { parent: parentOf(world), collectionId: 'c', documentId: 'a', document };
     await refused(world.one('CreateDocument', request), 'INVALID_ARGUMENT', 'a document with its name set');
   }),
-  make('CreateDocument with an ID that is not legal answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('CreateDocument with a reserved ID returns INVALID_ARGUMENT', METHODS, async (world) => {
     const request = {
       parent: parentOf(world),
       collectionId: 'c',
@@ -131,51 +139,55 @@ export const documentCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'UpdateDocument of a missing document that must exist answers NOT_FOUND',
+    'UpdateDocument with exists: true returns NOT_FOUND for a missing document',
     CODES,
     async ({ one, doc }) => {
       const request = { document: { name: doc('c/a'), fields: {} }, currentDocument: { exists: true } };
       await refused(one('UpdateDocument', request), 'NOT_FOUND', 'a missing document');
     },
   ),
-  make('DeleteDocument deletes, and answers OK for what is missing', METHODS, async ({ db, one, doc }) => {
-    await db.doc('c/a').set({ n: 1 });
-    for (let i = 0; i < 2; i += 1)
-      await accepted(one('DeleteDocument', { name: doc('c/a') }), 'DeleteDocument');
-    assert.equal((await db.doc('c/a').get()).exists, false);
-  }),
   make(
-    'DeleteDocument of a missing document that must exist answers NOT_FOUND',
+    'DeleteDocument deletes a document, and succeeds if it is already missing',
+    METHODS,
+    async ({ db, one, doc }) => {
+      await db.doc('c/a').set({ n: 1 });
+      for (let i = 0; i < 2; i += 1)
+        await accepted(one('DeleteDocument', { name: doc('c/a') }), 'DeleteDocument');
+      assert.equal((await db.doc('c/a').get()).exists, false);
+    },
+  ),
+  make(
+    'DeleteDocument with exists: true returns NOT_FOUND for a missing document',
     CODES,
     async ({ one, doc }) => {
       const request = { name: doc('c/a'), currentDocument: { exists: true } };
       await refused(one('DeleteDocument', request), 'NOT_FOUND', 'a missing document');
     },
   ),
-  make('DeleteDocument of another version answers FAILED_PRECONDITION', CODES, async ({ db, one, doc }) => {
-    const { writeTime } = await db.doc('c/a').set({ n: 1 });
-    await db.doc('c/a').set({ n: 2 });
-    const updateTime = { seconds: String(writeTime.seconds), nanos: writeTime.nanoseconds };
-    const request = { name: doc('c/a'), currentDocument: { updateTime } };
-    await refused(one('DeleteDocument', request), 'FAILED_PRECONDITION', 'an old update time');
-  }),
   make(
-    'BatchGetDocuments answers what is found and what is missing, at one read time',
-    METHODS,
-    async (world) => {
-      await world.db.doc('c/a').set({ n: 1 });
-      const documents = ['c/a', 'c/b'].map(world.doc);
-      const answers = await world.call('BatchGetDocuments', { database: world.database, documents });
-      assert.deepEqual(
-        answers.map(({ result }) => String(result)).toSorted((a, b) => (a < b ? -1 : 1)),
-        ['found', 'missing'],
-      );
-      const times = new Set(answers.map(({ readTime }) => JSON.stringify(readTime)));
-      assert.equal(times.size, 1, `there were ${times.size} read times`);
+    'DeleteDocument with a stale updateTime returns FAILED_PRECONDITION',
+    CODES,
+    async ({ db, one, doc }) => {
+      const { writeTime } = await db.doc('c/a').set({ n: 1 });
+      await db.doc('c/a').set({ n: 2 });
+      const updateTime = { seconds: String(writeTime.seconds), nanos: writeTime.nanoseconds };
+      const request = { name: doc('c/a'), currentDocument: { updateTime } };
+      await refused(one('DeleteDocument', request), 'FAILED_PRECONDITION', 'an old update time');
     },
   ),
+  make('BatchGetDocuments reports found and missing documents at one read time', METHODS, async (world) => {
+    await world.db.doc('c/a').set({ n: 1 });
+    const documents = ['c/a', 'c/b'].map(world.doc);
+    const answers = await world.call('BatchGetDocuments', { database: world.database, documents });
+    assert.deepEqual(
+      answers.map(({ result }) => String(result)).toSorted((a, b) => (a < b ? -1 : 1)),
+      ['found', 'missing'],
+    );
+    const times = new Set(answers.map(({ readTime }) => JSON.stringify(readTime)));
+    assert.equal(times.size, 1, `there were ${times.size} read times`);
+  }),
   make(
-    'BatchGetDocuments answers a name that is given twice once',
+    'BatchGetDocuments returns one result for a repeated name',
     METHODS,
     async ({ call, database, doc }) => {
       const answers = await call('BatchGetDocuments', { database, documents: [doc('c/a'), doc('c/a')] });
@@ -183,7 +195,7 @@ export const documentCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'BatchGetDocuments of another database’s document answers INVALID_ARGUMENT',
+    'BatchGetDocuments of another database’s document returns INVALID_ARGUMENT',
     METHODS,
     async (world) => {
       const documents = [`projects/${world.project}/databases/other/documents/c/a`];
@@ -191,7 +203,7 @@ export const documentCases: readonly FirestoreCase[] = [
       await refused(answer, 'INVALID_ARGUMENT', 'a document of another database');
     },
   ),
-  make('The client reads many documents in their order', METHODS, async ({ db }) => {
+  make('The client’s getAll returns documents in the requested order', METHODS, async ({ db }) => {
     await db.doc('c/b').set({ n: 2 });
     const all = await db.getAll(db.doc('c/a'), db.doc('c/b'), db.doc('c/a'));
     assert.equal(all.map(({ id, exists }) => `${id} ${exists}`).join(), 'a false,b true,a false');

@@ -6,7 +6,7 @@ import { EXPLAIN } from '../sources.ts';
 const explain = of('Query explain');
 
 export const explainCases: readonly FirestoreCase[] = [
-  explain('explain plans and does not run the query', EXPLAIN, async ({ db }) => {
+  explain('explain returns the plan without running the query', EXPLAIN, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     const { metrics, snapshot } = await accepted(db.collection('c').where('n', '>', 0).explain(), 'explain');
     assert.equal(snapshot, null);
@@ -15,7 +15,7 @@ export const explainCases: readonly FirestoreCase[] = [
       { query_scope: 'Collection', properties: '(n ASC, __name__ ASC)' },
     ]);
   }),
-  explain('explain with analyze answers the results, and how many they are', EXPLAIN, async ({ db }) => {
+  explain('explain with analyze returns the results and their count', EXPLAIN, async ({ db }) => {
     for (const n of [1, 2, 3]) await db.doc(`c/${n}`).set({ n });
     const { metrics, snapshot } = await accepted(
       db.collection('c').orderBy('n').limit(2).explain({ analyze: true }),
@@ -25,7 +25,7 @@ export const explainCases: readonly FirestoreCase[] = [
     assert.equal(Number(metrics.executionStats?.resultsReturned), 2);
     assert.equal(Number(metrics.executionStats?.readOperations), 2);
   }),
-  explain('explain names each of the indexes that are merged', EXPLAIN, async ({ db }) => {
+  explain('explain lists each index of a merged query', EXPLAIN, async ({ db }) => {
     const { metrics } = await accepted(
       db.collection('c').where('a', '==', 1).where('b', '==', 1).explain(),
       'explain',
@@ -33,7 +33,7 @@ export const explainCases: readonly FirestoreCase[] = [
     const used = metrics.planSummary.indexesUsed.map((index) => (index as { properties: string }).properties);
     assert.deepEqual(used.sort(), ['(a ASC, __name__ ASC)', '(b ASC, __name__ ASC)']);
   }),
-  explain('An aggregation is explained', EXPLAIN, async ({ db }) => {
+  explain('explain with analyze works for an aggregation query', EXPLAIN, async ({ db }) => {
     for (const n of [1, 2, 3]) await db.doc(`c/${n}`).set({ n });
     const counted = db.collection('c').where('n', '>', 1).count();
     const { metrics, snapshot } = await accepted(counted.explain({ analyze: true }), 'explain');
