@@ -7,7 +7,7 @@ const ROOT = join(import.meta.dirname, '../..');
 /** If a change exceeds this limit, remove a less useful passage. */
 const MAX_WORDS = 58_000;
 
-test('the README and docs/ stay short enough to read', () => {
+test('the README and docs/ stay within the total word limit', () => {
   const pages = globSync(['README.md', 'docs/**/*.md'], { cwd: ROOT });
   assert.ok(pages.length > 30, 'The pages were not found.');
   const words = pages.flatMap((page) => readFileSync(join(ROOT, page), 'utf8').match(/\S+/g) ?? []).length;

@@ -1,6 +1,6 @@
 /**
- * The links of every Markdown file that git keeps: a relative one leads to a file or a folder of the repository, and one
- * with an anchor to a heading of that file. Addresses on the web are not asked.
+ * Checks the links in the repository's Markdown files. A relative link must lead to a file or folder of the repository,
+ * and its anchor to a heading of that file. Web URLs are not checked.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** Made by tools, or installed: not the repository's. */
+/** Folders with generated or installed files. */
 const SKIPPED = new Set(['node_modules', 'dist', 'build', 'coverage']);
 
 async function pages(folder: string): Promise<readonly string[]> {
@@ -27,7 +27,7 @@ async function pages(folder: string): Promise<readonly string[]> {
 const withoutCode = (text: string): string =>
   text.replaceAll(/^```[\s\S]*?^```$/gm, '').replaceAll(/`[^`\n]*`/g, '');
 
-/** The anchors of a page's headings, as GitHub makes them: the second heading of one text has `-1` behind it. */
+/** Returns the anchors that GitHub generates for a page's headings. A repeated heading gets the suffix `-1`. */
 function anchorsOf(text: string): ReadonlySet<string> {
   const anchors = new Set<string>();
   const counts = new Map<string, number>();
@@ -44,7 +44,7 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return anchors;
 }
 
-/** What is wrong with the link, or undefined. */
+/** Returns the problem with the link, or undefined if it is valid. */
 function fault(page: string, target: string, texts: ReadonlyMap<string, string>): string | undefined {
   const [path = '', anchor] = target.split('#');
   const file = path === '' ? page : resolve(dirname(page), decodeURIComponent(path));
@@ -56,7 +56,7 @@ function fault(page: string, target: string, texts: ReadonlyMap<string, string>)
   return anchorsOf(text).has(anchor) ? undefined : 'leads to no heading';
 }
 
-test('every relative link of every page leads to a file, and its anchor to a heading', async () => {
+test('every relative Markdown link leads to an existing file and heading', async () => {
   const texts = new Map<string, string>();
   for (const page of await pages(ROOT)) texts.set(page, await readFile(page, 'utf8'));
   const broken: string[] = [];
@@ -73,7 +73,7 @@ test('every relative link of every page leads to a file, and its anchor to a hea
   assert.deepEqual(broken, []);
 });
 
-test('a link without a file, without a heading or out of the repository is noticed', () => {
+test('the link check detects a missing file, a missing heading and a path outside the repository', () => {
   const page = join(ROOT, 'README.md');
   const texts = new Map([[page, '# One\n\n## Two words, and `code`\n\n## One\n']]);
   const faultOf = (target: string) => fault(page, target, texts);

@@ -1,6 +1,6 @@
 /**
- * The methods of what the public functions return, called wrongly from JavaScript: each argument in turn is none that is
- * accepted, and the call ends with an error that names it, before anything is written or published.
+ * Calls the methods of the library's public objects with one invalid argument at a time, as untyped JavaScript could.
+ * Each call must fail with a library error before it writes or publishes anything.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -31,13 +31,16 @@ import { virtualClock } from './testing/virtual-clock.ts';
 
 type Method = (...values: unknown[]) => unknown;
 
-/** An argument that is accepted, and what of WRONG is accepted in its place: a default, a text for a name. */
+/**
+ * A valid argument, followed by the keys of `WRONG` that are also valid in its position, such as `undefined` for an
+ * optional argument.
+ */
 type Argument = readonly [valid: unknown, ...taken: readonly string[]];
 
 type Made = Readonly<{
   object: object;
   methods: Readonly<Record<string, readonly Argument[]>>;
-  /** Those that take no argument, or whose arguments may be anything. */
+  /** Methods that take no arguments or accept any value. */
   without?: readonly string[];
 }>;
 
@@ -68,7 +71,7 @@ const counters: typeof counted = {
   },
 };
 
-/** All that a call could have left behind. */
+/** Returns a snapshot of every side effect that a call could have. */
 const left = async (): Promise<unknown> => [
   publisher.published.length,
   store.rows().length,
@@ -78,7 +81,7 @@ const left = async (): Promise<unknown> => [
   (await jobStore.look()).ready,
 ];
 
-/** Inside a transaction of its own, which is committed. */
+/** Calls `reserve` in a new transaction, which is then committed. */
 const inOutbox: Method = async (first, ...rest) =>
   store.transact(async (own) => {
     const slot = await outbox(store).reserve((first === OWN ? own : first) as never, ...(rest as []));
@@ -109,7 +112,7 @@ const MADE: Readonly<Record<string, Made>> = {
   outbox: {
     object: { ...outbox(store), reserve: inOutbox, send: sendInOutbox },
     methods: { reserve: [[OWN], options], send: [[OWN], [message], options] },
-    // Of no effect without a payload store.
+    // `prepare` has no effect without a payload store.
     without: ['prepare'],
   },
   relay: {
@@ -224,12 +227,12 @@ const MADE: Readonly<Record<string, Made>> = {
 };
 
 for (const [name, { object, methods, without = [] }] of Object.entries(MADE)) {
-  test(`every method of ${name} says here what its arguments are`, () => {
+  test(`the misuse table lists every method of ${name}`, () => {
     assert.deepEqual([...Object.keys(methods), ...without].toSorted(), Object.keys(object).toSorted());
   });
 
   for (const [method, args] of Object.entries(methods)) {
-    test(`${name}.${method} refuses each argument that is not of its type, and does nothing`, async () => {
+    test(`${name}.${method} rejects each argument of the wrong type without side effects`, async () => {
       const call = Reflect.get(object, method) as Method;
       for (const [position, [, ...taken]] of args.entries()) {
         for (const [shown, wrong] of Object.entries(WRONG)) {

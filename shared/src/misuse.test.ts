@@ -1,6 +1,7 @@
 /**
- * Every public function, called wrongly from JavaScript: what comes of it is a ConfigError that names what is wrong. The
- * functions are taken from the package's own exports, so a new one is here by itself, and has to say what its options are.
+ * Calls every public function with invalid arguments, as untyped JavaScript could, and expects a ConfigError that names
+ * the problem. The functions come from the package's exports, so a new function is included automatically and must be
+ * added to `OPTIONS` or `WITHOUT`.
  */
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
@@ -27,7 +28,7 @@ import { memoryLedger } from './schedules/memory.ts';
 import { memoryCounters } from './sequence/memory.ts';
 import { memoryPublisher } from './testing/index.ts';
 
-// Otherwise the clients look for a machine of Google's to run on.
+// Otherwise Google's clients try to reach the metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type Callable = (...values: unknown[]) => unknown;
@@ -40,19 +41,19 @@ for (const [entry, file] of currentModules()) {
   }
 }
 
-/** Errors are classes; `exploreOnStack` needs a local stack, and is tested in tests/. */
+/** Not tested here: the error classes, and `exploreOnStack`, which needs a local stack and is tested in tests/. */
 const ELSEWHERE = ['ConfigError', 'ExploreError', 'PermanentError', 'TransientError', 'exploreOnStack'];
 const nameOf = (path: string): string => path.split(' ')[1] ?? '';
 const tested = [...functions].filter(([path]) => !ELSEWHERE.includes(nameOf(path)));
 
 const WRONG: readonly unknown[] = [undefined, null, 'text', 5, {}, [], true, () => 1, 5n];
-/** ConfigError, or what a message is refused with: a function that reads one says what is wrong with the message. */
+/** A function that reads a message may reject it with a PermanentError instead of a ConfigError. */
 const ACCEPTED = new Set(['ConfigError', 'PermanentError']);
 
 const nameOfError = (error: unknown): string => (error instanceof Error ? error.name : typeof error);
 const soon = (): Promise<undefined> => new Promise((resolve) => setTimeout(() => resolve(undefined), 50));
 
-/** What was thrown or rejected with, if that is no answer for a caller. */
+/** Returns a description of the error if the call fails with a type that is not in `ACCEPTED`. */
 async function failure(call: Callable, values: readonly unknown[]): Promise<string | undefined> {
   try {
     const answer = call(...values);
@@ -64,7 +65,7 @@ async function failure(call: Callable, values: readonly unknown[]): Promise<stri
 }
 
 for (const [path, call] of tested) {
-  test(`${path} called with anything answers, or says what is wrong`, async () => {
+  test(`${path} succeeds or throws a library error for arbitrary arguments`, async () => {
     const calls = WRONG.flatMap((first) =>
       WRONG.flatMap((second) => [undefined, null, {}, 5].map((third) => [first, second, third])),
     );
@@ -111,11 +112,11 @@ const closed = (receiver: unknown): unknown => (receiver as { close(): Promise<v
 type Case = Readonly<{
   /** The arguments before the options. */
   before: readonly unknown[];
-  /** Options that are accepted. */
+  /** A valid options object. */
   valid: object;
-  /** A misspelt name and what it is near to. */
+  /** A misspelled option name, and the name that the error should suggest. */
   near: readonly [string, string];
-  /** What is opened is closed again. */
+  /** Closes the object that the function returns. */
   end?: (answer: unknown) => unknown;
 }>;
 
@@ -332,7 +333,7 @@ const OPTIONS: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Those that have no options: values, checks of a message, clocks. */
+/** Functions that take no options object. */
 const WITHOUT = new Set(
   `ack decide done memoryStepRecords refused reread sagaTraces undone versionOf voided bytesFor contextFor checkOutgoing compose consoleLog deadLetter decodeDelayed decodeMessage identifierHash lazyPayloads
   memoryCounters parseDeliveryOptions readWake retry schemaOf settle severalQueues sleep systemClock taskHeaders toMilliseconds
@@ -344,7 +345,7 @@ const WITHOUT = new Set(
   ),
 );
 
-test('every public function says here what its options are', () => {
+test('every public function is listed in OPTIONS or WITHOUT', () => {
   const names = tested.map(([path]) => nameOf(path));
   assert.deepEqual(
     names.filter((name) => !WITHOUT.has(name) && !Object.hasOwn(OPTIONS, name)),
@@ -361,7 +362,7 @@ for (const [path, call] of tested) {
   const options = OPTIONS[nameOf(path)];
   if (options === undefined) continue;
   const { before, valid, near, end } = options;
-  test(`${path} refuses an option that it does not have, with the nearest name`, async () => {
+  test(`${path} rejects an unknown option and suggests the closest name`, async () => {
     const made = await call(...before, valid);
     await end?.(made);
     for (const [name, says] of [
@@ -381,7 +382,7 @@ for (const [path, call] of tested) {
         message: /^options is .+\. Expected: an object with |^windows is .+\. Expected: an object with /,
       });
     }
-    // The machine's clock and the console are the default everywhere.
+    // `clock` and `log` are optional for every function.
     const { clock: _clock, log: _log, ...rest } = valid as Readonly<Record<string, unknown>>;
     await end?.(await call(...before, rest));
     for (const name of Object.keys(valid)) {
@@ -392,7 +393,7 @@ for (const [path, call] of tested) {
   });
 }
 
-test('what was seen in use: a wrong argument names itself, its value and what is accepted', async () => {
+test('the errors for common mistakes name the argument, its value and the expected value', async () => {
   const cases: readonly (readonly [string, readonly unknown[], RegExp])[] = [
     [
       './receive/pubsub receive',

@@ -1,15 +1,15 @@
 /**
- * Every option that a caller can give says what it is where it is left out, and a number or a length of time says its
- * limits: at least, at most, from, below. Options of one kind have one name, and no second one.
+ * Checks the doc comments of public options. An optional option must state its default, and a number or duration must
+ * state its limits. Options with the same purpose must have the same name.
  */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { before, test } from 'node:test';
 
 const SOURCES = new URL('./', import.meta.url);
-/** Made in one file of the library and given in another: no caller writes them. */
+/** Option types that only the library itself constructs. */
 const INTERNAL = ['BatchingOptions', 'CollectorOptions', 'InboxRunOptions', 'LeaseOptions', 'UpgradeOptions'];
-/** What is known of a subscription and a platform, for `checkTimeouts`: their limits are Google's. */
+/** The inputs of `checkTimeouts`. They describe a subscription and a platform, so Google defines their limits. */
 const OF_OTHERS = ['Windows', 'SubscriptionWindows'];
 
 type Option = Readonly<{ path: string; type: string; comment: string; isOptional: boolean; kind: string }>;
@@ -38,14 +38,14 @@ before(async () => {
 const lacking = (lacks: (option: Option) => boolean): readonly string[] =>
   options.filter((option) => !INTERNAL.includes(option.type) && lacks(option)).map(({ path }) => path);
 
-test('every option is described', () => {
+test('every public option has a doc comment', () => {
   assert.deepEqual(
     lacking(({ comment }) => comment.trim() === ''),
     [],
   );
 });
 
-test('every option that may be left out says what it is then', () => {
+test('every optional option documents its default', () => {
   const says = /default|absent|without|as for `/i;
   assert.deepEqual(
     lacking(({ isOptional, comment }) => isOptional && !says.test(comment)),
@@ -53,7 +53,7 @@ test('every option that may be left out says what it is then', () => {
   );
 });
 
-test('every number and length of time says its limits', () => {
+test('every number and duration option documents its limits', () => {
   const says = /at least|at most|from `?\d|not below|more than|below `|(?:\d|`) to (?:\d|`)|as for `/;
   assert.deepEqual(
     lacking(
@@ -64,7 +64,7 @@ test('every number and length of time says its limits', () => {
   );
 });
 
-test('a bound on time says what it bounds, and what mints names, keeps time and logs has one name', () => {
+test('options use the standard names clock, log and newId, and no vague name such as timeout', () => {
   const kinds: readonly (readonly [RegExp, readonly string[]])[] = [
     [/^Clock;|^Pick<Clock/, ['clock']],
     [/^Log;/, ['log']],

@@ -1,4 +1,7 @@
-/** The other deprecated root exports accept their original options and return their original results. */
+/**
+ * Checks that the deprecated root exports accept their original options and return their original results. The ordering
+ * exports are tested in order.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -28,13 +31,13 @@ test('jsonLog accepts project, and rejects it together with projectId', () => {
   );
 });
 
-test('outgoing judges a delivery time by now()', () => {
+test('outgoing validates deliverAt against the deprecated now option', () => {
   const parts = { data: 'x', deliverAt: new Date(Date.UTC(2200, 0, 1)) };
   assert.equal(library.outgoing(topic, parts, { now: () => Date.UTC(2199, 0, 1) }).topic, topic);
   assert.throws(() => library.outgoing(topic, parts, { now: () => START }), library.PermanentError);
 });
 
-test('deliver ends a handler at timeout', async () => {
+test('deliver aborts a handler after the deprecated timeout option', async () => {
   const clock = virtualClock(START);
   const options = { consumer: 'c', clock, log, timeout: '7s', source: 's' } as const;
   const outcome = await clock.until(library.deliver(() => new Promise(() => undefined), message, options));
@@ -79,7 +82,7 @@ test('dedup, inbox, sequencer, memoryInbox and checkWindows accept their origina
   );
 });
 
-test('a payload store sweeps with a signal and with a context', async () => {
+test("a payload store's sweep accepts both a bare signal and a context", async () => {
   const clock = virtualClock(START);
   const payloads = library.lazyPayloads(async () => library.memoryPayloads({ clock }));
   await payloads.done(await payloads.put('owner', Buffer.from('x'), START));
@@ -89,7 +92,7 @@ test('a payload store sweeps with a signal and with a context', async () => {
   assert.deepEqual(await payloads.sweep({ signal }), { due: 0, done: 0, failed: 0, isWhole: true });
 });
 
-test('a relay reports a halted stream, passes after resume and repairs a gap', async () => {
+test('the deprecated relay API lists a halted stream, publishes it after resume and repairs a gap', async () => {
   const clock = virtualClock(START);
   const [store, memory] = [library.memoryOutbox({ clock }), memoryPublisher()];
   let isBroken = true;
@@ -119,7 +122,7 @@ test('a relay reports a halted stream, passes after resume and repairs a gap', a
 });
 
 for (const way of ['publishPending', 'the inbox option of a relay']) {
-  test(`${way} publishes what a delivery left in the inbox`, async () => {
+  test(`${way} publishes a message that a delivery left unpublished in the inbox`, async () => {
     const clock = virtualClock(START);
     const [inbox, publisher] = [library.memoryInbox({ clock }), memoryPublisher()];
     publisher.failOn(1, 'refused');
@@ -136,7 +139,7 @@ for (const way of ['publishPending', 'the inbox option of a relay']) {
   });
 }
 
-test('a schedule without a task is recovered, and republish takes its ledger as a port', async () => {
+test('the deprecated sweepSchedules and republish recover and deliver a schedule without a task', async () => {
   const clock = virtualClock(START);
   const [memory, queue, publisher] = [
     library.memoryLedger({ clock }),
@@ -170,7 +173,7 @@ test('a schedule without a task is recovered, and republish takes its ledger as 
   );
 });
 
-test("clockFrom follows the local stack's clock, and only beside an emulator", async (t) => {
+test("clockFrom follows the local stack's clock only if PUBSUB_EMULATOR_HOST is set", async (t) => {
   let status = 200;
   const server = createServer((_request, response) => {
     response.writeHead(status).end(JSON.stringify({ nowMs: 5, frozen: true }));

@@ -38,7 +38,7 @@ function deadLetters(refusals = 0): Readonly<{ published: string[]; deadLetters:
   return { published, deadLetters: middleware };
 }
 
-test('inspect says what a stream waits for, what is held, and which process has it', async () => {
+test("inspect returns a stream's gap, held count and lease owner", async () => {
   const { clock, store, inspect } = setUp();
   assert.equal(await inspect(K), undefined);
   const since = clock.now();
@@ -62,14 +62,14 @@ test('inspect says what a stream waits for, what is held, and which process has 
   });
 });
 
-test('a stream whose document counts other than is held says both', async () => {
+test('inspect returns both counts if the stored held count differs from the actual count', async () => {
   const { store, inspect } = setUp();
   await made(store, { held: 5 }, [2]);
   const seen = await inspect(K);
   assert.deepEqual([seen?.held, seen?.counted], [5, 1]);
 });
 
-test('each state of a stream has a name', async () => {
+test('inspect reports the correct status for each stream state', async () => {
   const { clock, store, inspect } = setUp();
   const now = clock.now();
   const made_: Readonly<Record<string, StreamFields>> = {
@@ -87,7 +87,7 @@ test('each state of a stream has a name', async () => {
   }
 });
 
-test('list pages through the streams of one state, the oldest first, of all sources, with what is unreadable', async () => {
+test('list pages through the streams in one state, oldest first, and reports unreadable streams', async () => {
   const { store, list } = setUp({}, (inner) => ({
     ...inner,
     async list(...given) {
@@ -126,7 +126,7 @@ test('list pages through the streams of one state, the oldest first, of all sour
   await assert.rejects(list(CONSUMER, { state: 'late' as 'due' }), refusal('state'));
 });
 
-test('a blocked stream that is resumed is due, with all its attempts; one that is not blocked is left alone', async () => {
+test('resume makes a blocked stream due and resets its attempts, and returns false if not blocked', async () => {
   const { clock, store, resume } = setUp();
   const ref = await made(store, { blocked: BLOCKED, attempts: 3, nextTryAt: 9e12 }, [1]);
   assert.deepEqual([await resume(K), await resume(K)], [true, false]);
@@ -138,7 +138,7 @@ test('a blocked stream that is resumed is due, with all its attempts; one that i
   assert.equal(await codesOf(resume({ ...K, key: 'unknown' })), 'STREAM_UNKNOWN');
 });
 
-test('skip passes missing numbers up to the one it is given, and never one that is held', async () => {
+test('skip skips missing numbers up to the given number, but never a held message', async () => {
   const { clock, store, skip } = setUp();
   const fields = { last: 1, recentHashes: ['x'], waitingSince: clock.now(), gapAt: 1 };
   const ref = await made(store, fields, [5]);
@@ -154,7 +154,7 @@ test('skip passes missing numbers up to the one it is given, and never one that 
   assert.equal(await codesOf(skip({ ...K, key: 'unknown' }, 1)), 'STREAM_UNKNOWN');
 });
 
-test('skip passes poison only with its dead letter, and discards its content after', async () => {
+test('skip dead-letters a poison message before skipping it, and then releases its payload', async () => {
   const clock = virtualClock();
   const payloads = memoryPayloads({ clock });
   const payload = await payloads.put('owner', Buffer.from('large'), clock.now() + 1_000_000);
@@ -180,7 +180,7 @@ test('skip passes poison only with its dead letter, and discards its content aft
   assert.equal(await codesOf(payloads.get(payload)), 'PAYLOAD_DONE');
 });
 
-test('the content of poison that is resumed while its dead letter is published is kept', async () => {
+test('skip keeps the payload of a poison message that is resumed during the dead-letter publish', async () => {
   const clock = virtualClock();
   const payloads = memoryPayloads({ clock });
   const payload = await payloads.put('owner', Buffer.from('large'), clock.now() + 1_000_000);
@@ -198,7 +198,7 @@ test('the content of poison that is resumed while its dead letter is published i
   assert.equal((await payloads.get(payload)).toString(), Buffer.from('large').toString());
 });
 
-test('a number behind one that is skipped keeps the attempt that it may have had beside a process that died', async () => {
+test('after a skip, the next suspect still has one attempt counted for the earlier crash', async () => {
   const { deadLetters: letters } = deadLetters();
   const { store, skip } = setUp({ deadLetters: letters });
   const ref = await made(store, { blocked: BLOCKED, attempts: 3, suspectsTo: 2, held: 1 }, [1]);
@@ -207,7 +207,7 @@ test('a number behind one that is skipped keeps the attempt that it may have had
   assert.deepEqual([after?.last, after?.suspectsTo, after?.attempts], [1, 2, 1]);
 });
 
-test('W11: a skip whose reply is lost removes and counts once, also where the stream has gone on since', async () => {
+test('W11: a skip whose response is lost is applied once, even after a later commit', async () => {
   const { published, deadLetters: letters } = deadLetters();
   const losing = (store: MemoryStreams): MemoryStreams => ({
     ...store,
@@ -224,7 +224,7 @@ test('W11: a skip whose reply is lost removes and counts once, also where the st
   assert.deepEqual([store.stateOf(ref)?.held, store.stateOf(ref)?.last, published.length], [1, 1, 1]);
 });
 
-test('skip leaves a stream alone that a process works on', async () => {
+test('skip rejects with STREAM_BUSY while another process holds the lease', async () => {
   const { store, skip } = setUp();
   const ref = await made(store, { lease: { owner: 'other', lengthMs: 9_000, to: 1 } }, [3]);
   assert.equal(await codesOf(skip(K, 1)), 'STREAM_BUSY');

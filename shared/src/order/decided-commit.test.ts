@@ -20,14 +20,14 @@ function setUp() {
   return { store, clock, newId: () => `id ${(ids += 1)}` };
 }
 
-test('a stream that no message has come of is left alone', async () => {
+test('decidedCommit does not create a stream that has received no message', async () => {
   const ports = setUp();
   const ref = { consumer: 'c', source: 's', key: 'unknown' };
   assert.equal(await decidedCommit(ports, ref, counting), undefined);
   assert.equal(ports.store.stateOf(ref), undefined);
 });
 
-test('it decides by the first message that is held behind `last`, and writes what it decides', async () => {
+test('decidedCommit passes the first held message to decide and commits the returned fields', async () => {
   const ports = setUp();
   const ref = await made(ports.store, { last: 3 }, [5, 7]);
   const result = await decidedCommit(ports, ref, ({ state, first }) => ({
@@ -41,14 +41,14 @@ test('it decides by the first message that is held behind `last`, and writes wha
   assert.equal((await ports.store.read(ref)).version, version);
 });
 
-test('a commit that is refused is decided again, and behind three refusals in a transaction', async () => {
+test('decidedCommit retries a rejected commit and uses a transaction after three rejections', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store);
   let refusals = 0;
   const crowded: StreamStore = {
     ...store,
     async commit(to, seen, change) {
-      // Another process is always a little faster.
+      // Another process always commits first.
       const { version, state } = await store.read(to);
       if (state !== undefined)
         await store.commit(to, { version, state }, { patch: patchOf({ suspectsTo: 1 }) });
@@ -60,7 +60,7 @@ test('a commit that is refused is decided again, and behind three refusals in a 
   assert.deepEqual([refusals, store.stateOf(ref)?.attempts], [3, 1]);
 });
 
-test('W11: a commit that was applied and whose reply was lost is not applied again', async () => {
+test('W11: decidedCommit does not repeat an applied commit whose response was lost', async () => {
   for (const covered of [false, true]) {
     const { store, clock, newId } = setUp();
     const ref = await made(store, { last: 1 }, [4]);
@@ -87,7 +87,7 @@ test('W11: a commit that was applied and whose reply was lost is not applied aga
   }
 });
 
-test('what cannot be read is not tried again, and a store that stays silent ends in its error', async () => {
+test('decidedCommit does not retry an unreadable stream, and gives up if the store stays unavailable', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store);
   let [reads, commits] = [0, 0];
@@ -118,7 +118,7 @@ test('what cannot be read is not tried again, and a store that stays silent ends
   assert.equal(commits, 2, 'other streams are waiting');
 });
 
-test('a message that is held while it decides is seen before anything is written', async () => {
+test('decidedCommit decides again if a message is held between its read and its commit', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store, {}, [5]);
   const late: StreamStore = {

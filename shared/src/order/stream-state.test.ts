@@ -11,7 +11,7 @@ import {
   type StreamState,
 } from './stream-state.ts';
 
-test('neighbours become one range', () => {
+test('addRange merges adjacent ranges', () => {
   assert.deepEqual(addRange([{ from: 2, to: 4 }], { from: 5, to: 9 }), [{ from: 2, to: 9 }]);
   assert.deepEqual(addRange([{ from: 2, to: 4 }], { from: 6, to: 6 }), [
     { from: 2, to: 4 },
@@ -19,7 +19,7 @@ test('neighbours become one range', () => {
   ]);
 });
 
-test('ranges are bounded, and what was skipped stays skipped', () => {
+test('addRange keeps at most MAX_RANGES ranges and never forgets a skipped number', () => {
   let ranges: readonly Range[] = [];
   for (let number = 2; number <= 2 * (MAX_RANGES + 50); number += 2) {
     ranges = addRange(ranges, { from: number, to: number });
@@ -33,7 +33,7 @@ test('ranges are bounded, and what was skipped stays skipped', () => {
   }
 });
 
-test('skipped numbers are late, and the recent hashes still belong to the numbers done', () => {
+test('skippingTo marks the numbers as skipped and keeps at most 100 recent hashes', () => {
   let state: StreamState = { ...freshStream(1), last: 3, recentHashes: ['a', 'b', 'c'] };
   state = applyPatch(state, skippingTo(state, 100_003), 0);
   assert.deepEqual(
