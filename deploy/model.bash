@@ -114,6 +114,7 @@ model_rules() {
   rule error env.PUBLISHER_REPEATS_WITHIN 'env.PUBLISHER_REPEATS_WITHIN>104249991d' '' '' 'must be at most 104249991d'
   rule error env.DELAY_SPREAD 'env.DELAY_SPREAD>104249991d' '' '' 'must be at most 104249991d'
   rule error env.REPUBLISHER_OUTAGE 'env.REPUBLISHER_OUTAGE>104249991d' '' '' 'must be at most 104249991d'
+  rule error env.OUTBOX_RETENTION 'env.OUTBOX_RETENTION>104249991d' '' '' 'must be at most 104249991d'
   rule error env.ORDER_LEASE 'env.ORDER_LEASE>11574074d' '' 'route=script' 'must be at most 11574074d'
   rule error env.ORDER_GAP_TIMEOUT 'env.ORDER_GAP_TIMEOUT>11574074d' '' 'route=script' 'must be at most 11574074d'
   rule error env.OUTBOX_RETENTION 'env.OUTBOX_RETENTION<1m' '' '' 'must be at least 1m'

@@ -128,7 +128,7 @@ const ENV_RULES: readonly Rule[] = [
     '180s',
     'is so long that a message could use up its delivery attempts during one claim. Use at most 180s',
   ),
-  ...['PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD', 'REPUBLISHER_OUTAGE'].map((variable) =>
+  ...['PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD', 'REPUBLISHER_OUTAGE', 'OUTBOX_RETENTION'].map((variable) =>
     atMost(`env.${variable}`, MAX_DURATION),
   ),
   // A deployment passes these in seconds, and a function reads at most twelve digits. The script's
