@@ -1,6 +1,6 @@
 /**
- * A queue's settings: defaults and limits of the service applied once, when the queue is created or updated.
- * A setting that this server does not honour is refused, never stored and ignored.
+ * Applies the real service's defaults and limits to a queue's settings when the queue is created or updated. An
+ * unsupported setting is rejected instead of being ignored.
  */
 import { unimplemented } from '../edge/status.ts';
 import { checkedDuration, durationOfMs, timestampOfMs, type QueueMessage, type Routing } from './messages.ts';
@@ -15,13 +15,13 @@ type RateLimits = Readonly<{
 
 export type QueueConfig = Readonly<{
   name: string;
-  /** Takes the place of every App Engine task's own routing. */
+  /** Overrides the routing of every App Engine task in the queue. */
   routingOverride: Routing | undefined;
   rateLimits: RateLimits;
   retry: RetryConfig;
 }>;
 
-/** What `gcloud tasks queues describe` shows of a queue that was created without settings. */
+/** The values that `gcloud tasks queues describe` shows for a queue created without settings. */
 const DEFAULT = {
   maxDispatchesPerSecond: 500,
   maxConcurrentDispatches: 1000,
@@ -31,11 +31,14 @@ const DEFAULT = {
   maxDoublings: 16,
 } as const;
 
-/** Upper limits of the API reference (RateLimits). */
+/** The upper limits from the API reference (RateLimits). */
 const MAX_DISPATCHES_PER_SECOND = 500;
 const MAX_CONCURRENT_DISPATCHES = 5000;
 
-/** In all numbers 0 is "unspecified" (proto3 cannot distinguish them), and so the default. Throws INVALID_ARGUMENT. */
+/**
+ * A value of 0 selects the default, because proto3 cannot distinguish 0 from unset. Throws INVALID_ARGUMENT for an
+ * invalid setting.
+ */
 export function parseQueueConfig(message: QueueMessage): QueueConfig {
   if ((message.stackdriverLoggingConfig?.samplingRatio ?? 0) !== 0) {
     throw unimplemented('stackdriver_logging_config: this server writes no logs to Cloud Logging.');
@@ -66,7 +69,7 @@ function parseRateLimits(limits: QueueMessage['rateLimits']): RateLimits {
   if (concurrent > MAX_CONCURRENT_DISPATCHES) throw tooHigh('RateLimits.maxConcurrentDispatches');
   return {
     maxDispatchesPerSecond: perSecond,
-    // Picked by the service. Seen on real queues: 100 at 500 per second, 10 at 1 per second.
+    // The service computes the burst size. Real queues show 100 at 500 per second, and 10 at 1 per second.
     maxBurstSize: Math.max(10, Math.ceil(perSecond / 5)),
     maxConcurrentDispatches: concurrent,
   };
@@ -96,12 +99,12 @@ function parseRetry(config: QueueMessage['retryConfig']): RetryConfig {
 }
 
 /**
- * "Will be truncated to the nearest second" (API reference, RetryConfig). Below a second nothing is cut: the service's own
- * default of the smallest backoff is 0.1 s.
+ * Durations "will be truncated to the nearest second" (API reference, RetryConfig). Values below one second are kept,
+ * because the service's default minimum backoff is 0.1 s.
  */
 const wholeSeconds = (ms: number): number => (ms < 1000 ? ms : Math.floor(ms / 1000) * 1000);
 
-/** The settings as a request would give them. */
+/** Converts the settings back to a request message. */
 export function configToMessage({ name, routingOverride, rateLimits, retry }: QueueConfig): QueueMessage {
   return {
     name,
@@ -118,7 +121,7 @@ export function configToMessage({ name, routingOverride, rateLimits, retry }: Qu
   };
 }
 
-/** The queue as the service returns it. */
+/** Converts a queue to the message that the service returns. */
 export function queueToMessage(config: QueueConfig, paused: boolean, purgedMs: number | undefined): object {
   return {
     ...configToMessage(config),

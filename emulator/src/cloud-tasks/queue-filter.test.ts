@@ -8,7 +8,7 @@ const config = { ...defaultQueueConfig('projects/p/locations/l/queues/Mail'), ro
 const queue = queueToMessage(config, true, Date.parse('2027-01-02T00:00:00Z'));
 const matches = (filter: string): boolean => queueFilter(filter)(queue);
 
-test('compares text without regard to case, in part with a colon and whole with an equals sign', () => {
+test('queueFilter ignores case, and matches a substring with ":" and the whole value with "="', () => {
   for (const yes of [
     '',
     'state: PAUSED',
@@ -23,7 +23,7 @@ test('compares text without regard to case, in part with a colon and whole with 
     assert.ok(!matches(no), no);
 });
 
-test('compares numbers, durations and times by their size', () => {
+test('queueFilter compares numbers, durations and timestamps by value', () => {
   for (const yes of [
     'rate_limits.max_dispatches_per_second >= 500',
     'rateLimits.maxBurstSize<200',
@@ -37,18 +37,18 @@ test('compares numbers, durations and times by their size', () => {
   assert.ok(!matches('purge_time < 2027-01-01T00:00:00Z'));
 });
 
-test('all conditions must hold, those that are negated must not', () => {
+test('queueFilter combines conditions with AND and supports negation', () => {
   assert.ok(matches('state: PAUSED AND name: mail'));
   assert.ok(matches('state: PAUSED  NOT name: other -state:RUNNING '));
   assert.ok(!matches('state: PAUSED AND NOT name: mail'));
 });
 
-test('an asterisk asks whether a field is set', () => {
+test('"field: *" matches queues in which the field is set', () => {
   assert.ok(matches('purge_time: *'));
   assert.ok(!matches('app_engine_routing_override: *'));
 });
 
-test('refuses what is no condition on a queue', () => {
+test('queueFilter rejects invalid conditions, and returns UNIMPLEMENTED for OR and parentheses', () => {
   const code = (filter: string): unknown => {
     try {
       queueFilter(filter);

@@ -1,8 +1,7 @@
 /**
- * The filter of ListQueues: conditions on any field of a queue, as in `state: PAUSED` or
- * `rate_limits.max_dispatches_per_second >= 10 AND NOT name: test`, in the syntax of Cloud Logging
- * (https://cloud.google.com/logging/docs/view/advanced_filters). Alternatives (OR) and parentheses are refused with
- * UNIMPLEMENTED, never passed over.
+ * Implements the ListQueues filter, such as `state: PAUSED` or `rate_limits.max_dispatches_per_second >= 10 AND NOT
+ * name: test`. It uses Cloud Logging's syntax (https://cloud.google.com/logging/docs/view/advanced_filters). OR and
+ * parentheses are rejected with UNIMPLEMENTED.
  */
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import { readDuration } from '../edge/json-times.ts';
@@ -17,13 +16,13 @@ type Condition = Readonly<{
   value: string;
 }>;
 
-/** Whether a queue, as the service returns it, is one that the filter asks for. */
+/** Returns whether a queue message matches the filter. */
 export type QueueFilter = (queue: object) => boolean;
 
 const CONDITION =
   /\s*(?:(?<negated>NOT\s+|-)?(?<field>[A-Za-z][\w.]*)\s*(?<operator><=|>=|!=|<|>|=|:)\s*(?:"(?<quoted>[^"]*)"|(?<bare>[^\s"()]+))|(?<other>\S+))/gy;
 
-/** Throws INVALID_ARGUMENT for what is no condition on a queue. An empty filter asks for all. */
+/** Throws INVALID_ARGUMENT for an invalid condition. An empty filter matches every queue. */
 export function queueFilter(text: string): QueueFilter {
   const conditions: Condition[] = [];
   for (const { groups = {} } of text.trimEnd().matchAll(CONDITION)) {
@@ -35,7 +34,7 @@ export function queueFilter(text: string): QueueFilter {
     if (other !== undefined) throw refused(`${JSON.stringify(other)} is no condition`);
     const value = quoted ?? bare;
     const condition = { negated: negated !== undefined, operator, value, ...fieldOf(field) };
-    // Refuses values of another kind at once, whatever queues there are.
+    // Rejects a value of the wrong type now, even if there are no queues to compare.
     if (value !== '*') comparable(condition.kind, value, field);
     conditions.push(condition);
   }
@@ -62,7 +61,7 @@ function valueAt(json: unknown, path: readonly string[]): unknown {
 
 function holds({ kind, operator, value }: Condition, found: unknown): boolean {
   if (value === '*' && (operator === ':' || operator === '=')) return found !== undefined;
-  // Of numbers, the default is left out in JSON.
+  // JSON omits a numeric field that is 0.
   const given = found ?? (kind === 'int32' || kind === 'double' ? 0 : undefined);
   if (typeof given !== 'string' && typeof given !== 'number') return operator === '!=';
   const [left, right] = [comparable(kind, String(given)), comparable(kind, value)];
@@ -84,7 +83,7 @@ function holds({ kind, operator, value }: Condition, found: unknown): boolean {
   }
 }
 
-/** Text is compared without regard to case, as Cloud Logging does. */
+/** Strings are compared case-insensitively, as in Cloud Logging. */
 function comparable(kind: string, text: string, field = ''): number | string {
   if (kind === 'string' || kind === 'enum') return text.toLowerCase();
   const number = numberOf(kind, text);

@@ -1,6 +1,6 @@
 /**
- * The queue methods of google.cloud.tasks.v2.CloudTasks over the queues of one server. Each takes a request and returns
- * a response or throws a StatusError, with the codes and texts recorded from the service.
+ * The queue methods of google.cloud.tasks.v2.CloudTasks. Each returns a response, or throws a StatusError with the code
+ * and message recorded from the real service.
  */
 import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
@@ -21,7 +21,7 @@ const MAX_PAGE_SIZE = 9800;
 export type QueueMethodPorts = Readonly<{
   clock: Clock;
   queues: Map<string, Queue>;
-  /** Of queues that were deleted. */
+  /** The names of recently deleted queues. */
   deletedNames: RememberedNames;
   open(config: QueueConfig): Queue;
 }>;
@@ -70,7 +70,7 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
 
     getQueue: ({ name }: ByName): object => find(name).toMessage(),
 
-    /** In lexicographical order (API reference). */
+    /** Lists queues in lexicographical order, as the API reference specifies. */
     listQueues(request: ListQueuesRequest): object {
       checkLocationName(request.parent);
       const matches = queueFilter(request.filter);
@@ -116,7 +116,7 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
   };
 }
 
-/** Throws INVALID_ARGUMENT for an illegal name and NOT_FOUND for an unknown or deleted queue. */
+/** Throws INVALID_ARGUMENT for an invalid name, and NOT_FOUND for an unknown or deleted queue. */
 export function findQueue(queues: ReadonlyMap<string, Queue>, name: string): Queue {
   checkQueueName(name);
   const queue = queues.get(name);

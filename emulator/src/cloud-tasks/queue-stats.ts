@@ -1,4 +1,4 @@
-/** What a queue has done and has to do, in numbers, and the sums over all queues of a server. */
+/** A queue's counters, and their totals across a server's queues. */
 
 export type QueueStats = Readonly<{
   pending: number;
@@ -6,12 +6,12 @@ export type QueueStats = Readonly<{
   /** Attempts since the queue was created. */
   dispatched: number;
   succeeded: number;
-  /** Tasks deleted because their attempts or their time were used up. */
+  /** The number of tasks deleted because they ran out of attempts or time. */
   givenUp: number;
   /**
-   * When something will be dispatched if no request comes or ends before: the earliest schedule time, or the time at
-   * which the rate allows the next. Undefined when nothing waits, the queue is paused, or the next dispatch waits for
-   * one that is in flight. A clock that is moved to this time, and no further, misses nothing.
+   * The time of the next dispatch, given by the earliest schedule time or the rate limit, unless a request arrives or
+   * ends first. It is undefined if the queue is empty, paused or at its concurrency limit. Advancing the clock to
+   * exactly this time skips no dispatch.
    */
   nextDueMs: number | undefined;
 }>;

@@ -42,7 +42,7 @@ const refusal = (code: number, text: RegExp) => (error: Error & { code?: number 
 const received = (n: number): Promise<unknown> =>
   until(() => fixture.target.received.length >= n, `${n} requests`);
 
-test('changes the one field that the mask names and nothing else', async () => {
+test('updateQueue changes only the field in the update mask', async () => {
   const queue = await update(
     {
       rateLimits: { maxDispatchesPerSecond: 100, maxConcurrentDispatches: 1 },
@@ -57,7 +57,7 @@ test('changes the one field that the mask names and nothing else', async () => {
   assert.equal(queue.retryConfig?.maxAttempts, 3);
 });
 
-test('changes several fields, and gives one that is named but unset its default', async () => {
+test('updateQueue resets a masked field to its default if the request leaves it unset', async () => {
   const queue = await update(
     { retryConfig: { maxAttempts: -1, minBackoff: { seconds: 1 }, maxRetryDuration: { seconds: 60 } } },
     'retry_config.max_attempts',
@@ -73,7 +73,7 @@ test('changes several fields, and gives one that is named but unset its default'
   assert.equal(queue.rateLimits?.maxConcurrentDispatches, 7);
 });
 
-test('replaces a part that is named whole, and everything where there is no mask', async () => {
+test('updateQueue replaces a whole masked section, or all settings if there is no mask', async () => {
   const part = await update({ retryConfig: { maxAttempts: 5 } }, 'retry_config');
   assert.equal(part.retryConfig?.maxAttempts, 5);
   assert.equal(part.retryConfig?.maxDoublings, 16);
@@ -84,7 +84,7 @@ test('replaces a part that is named whole, and everything where there is no mask
   assert.equal(all.retryConfig?.maxAttempts, 100);
 });
 
-test('creates a queue that is not there, as the API reference says', async () => {
+test('updateQueue creates a queue that does not exist', async () => {
   name = `${fixture.parent}/queues/made-by-update`;
   const queue = await update(
     { rateLimits: { maxDispatchesPerSecond: 3, maxConcurrentDispatches: 4 } },
@@ -96,7 +96,7 @@ test('creates a queue that is not there, as the API reference says', async () =>
   await assert.rejects(update({}), refusal(status.FAILED_PRECONDITION, /existed too recently/));
 });
 
-test('refuses what it does not update, values out of range, and a mask that is none; nothing is changed', async () => {
+test('updateQueue rejects unsupported fields, out-of-range values and bad masks without a change', async () => {
   const [unchanged] = await fixture.client.getQueue({ name });
   const unimplemented = refusal(status.UNIMPLEMENTED, /does not update/);
   await assert.rejects(update({}, 'stackdriver_logging_config.sampling_ratio'), unimplemented);
@@ -116,7 +116,7 @@ test('refuses what it does not update, values out of range, and a mask that is n
   assert.deepEqual((await fixture.client.getQueue({ name }))[0], unchanged);
 });
 
-test('a new rate holds for the tasks that wait, counted from the change', async () => {
+test('a new dispatch rate applies to waiting tasks from the time of the update', async () => {
   const task = { httpRequest: { url: fixture.target.url } };
   for (let n = 0; n < 14; n += 1) await fixture.client.createTask({ parent: name, task });
   await received(10);
@@ -130,7 +130,7 @@ test('a new rate holds for the tasks that wait, counted from the change', async 
   await received(14);
 });
 
-test('more concurrent dispatches start those that waited for it, and new attempts count for the next failure', async () => {
+test('updates to maxConcurrentDispatches and maxAttempts apply to existing tasks', async () => {
   const from = fixture.target.received.length;
   fixture.target.answer.with = () => 'hang';
   await update({ rateLimits: { maxConcurrentDispatches: 1 } }, 'rate_limits.max_concurrent_dispatches');
@@ -146,7 +146,7 @@ test('more concurrent dispatches start those that waited for it, and new attempt
   assert.equal(fixture.tasks.stats().givenUp, 2);
 });
 
-test('another routing override holds for the tasks that wait too, and without one they have their own again', async () => {
+test('setting or clearing the routing override reroutes existing tasks', async () => {
   const create = (id: string) =>
     fixture.client.createTask({
       parent: name,

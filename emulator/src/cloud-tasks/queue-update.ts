@@ -1,6 +1,6 @@
 /**
- * What UpdateQueue makes of a queue's settings: the fields that the mask names, taken from the request, over those that
- * the queue has. A field that cannot be updated here is refused, never passed over.
+ * Applies an UpdateQueue request by copying the masked fields over the queue's current settings. An unsupported field
+ * is rejected instead of being ignored.
  */
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { QueueMessage } from './messages.ts';
@@ -8,7 +8,7 @@ import { configToMessage, parseQueueConfig, type QueueConfig } from './queue-con
 
 type Part = 'rateLimits' | 'retryConfig' | 'appEngineRoutingOverride';
 
-/** The paths of a mask by the part that they change, and the one field of it (none: the whole part). */
+/** Maps each mask path to the section and field that it changes. A path without a field replaces the whole section. */
 const PATHS: Readonly<Record<string, readonly [part: Part, field?: string]>> = {
   rate_limits: ['rateLimits'],
   'rate_limits.max_dispatches_per_second': ['rateLimits', 'maxDispatchesPerSecond'],
@@ -34,12 +34,12 @@ const OUTPUT_ONLY = new Set([
   'app_engine_routing_override.host',
 ]);
 
-/** Fields of a queue that the service updates and this server does not. */
+/** The fields that the real service can update but this server cannot. */
 const NOT_HERE = /^stackdriver_logging_config(?:\.|$)/;
 
 /**
- * "If empty, then all fields will be updated" (API reference, UpdateQueueRequest.update_mask). As at creation, a field
- * that is named but unset gets its default. Throws INVALID_ARGUMENT and UNIMPLEMENTED.
+ * "If empty, then all fields will be updated" (API reference, UpdateQueueRequest.update_mask). A masked field that is
+ * unset gets its default, as at creation. Throws INVALID_ARGUMENT or UNIMPLEMENTED.
  */
 export function updatedConfig(
   current: QueueConfig,

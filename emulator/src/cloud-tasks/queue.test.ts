@@ -42,7 +42,7 @@ function startOn<C extends Clock>(clock: C, send: HttpSender['send'], retryConfi
   return { clock, queue };
 }
 
-/** A clock that shows the new time before any timer has fired, as real time does to a process that was held up. */
+/** A clock that jumps to the new time before firing any timers, as happens in a stalled process. */
 function leapingClock(): Clock & Readonly<{ leap(milliseconds: number): void }> {
   let now = START_MS;
   let timers: { atMs: number; callback: () => void }[] = [];
@@ -78,7 +78,7 @@ function taskAt(scheduleMs: number, sequence: number, now: number): Task {
   });
 }
 
-test('100,000 waiting tasks need one timer, and leave on time and within the rate', async () => {
+test('a queue dispatches 100,000 waiting tasks on time with a single timer', async () => {
   const sent: number[] = [];
   let early = 0;
   const { clock, queue } = start(({ headers }, done) => {
@@ -88,7 +88,7 @@ test('100,000 waiting tasks need one timer, and leave on time and within the rat
   });
   const count = 100_000;
   for (let index = 0; index < count; index += 1) {
-    // Spread over 1,000 seconds in an order unlike that of creation: 100 a second, a fifth of the rate.
+    // Spreads the tasks over 1,000 seconds, out of creation order. That is 100 per second, a fifth of the rate limit.
     queue.add(taskAt(START_MS + 1000 + ((index * 7919) % count) * 10, index, clock.now()));
     queue.pump();
     if (index % 10_000 === 0) assert.equal(clock.timers(), 1);
@@ -108,7 +108,7 @@ test('100,000 waiting tasks need one timer, and leave on time and within the rat
   assert.equal(clock.timers(), 0);
 });
 
-test('a clock that leaps past many schedule times dispatches the tasks in the order of their times', async () => {
+test('after the clock jumps past many schedule times, tasks are dispatched in schedule order', async () => {
   const sent: number[] = [];
   const { clock, queue } = startOn(leapingClock(), ({ headers }, done) => {
     sent.push(Number(headers['X-CloudTasks-TaskETA']));
@@ -118,7 +118,7 @@ test('a clock that leaps past many schedule times dispatches the tasks in the or
     queue.add(taskAt(START_MS + 1000 + ((index * 131) % 500) * 10, index, clock.now()));
     queue.pump();
   }
-  // An hour later at once: a burst of 100, and then by the rate.
+  // After a one-hour jump, a burst of 100 is dispatched and the rest follow at the rate limit.
   clock.leap(HOUR_MS);
   await turn();
   assert.equal(sent.length, 100);
@@ -134,7 +134,7 @@ test('a clock that leaps past many schedule times dispatches the tasks in the or
   );
 });
 
-test('a timer that fires too early only sets the next one', () => {
+test('pump dispatches nothing and keeps one timer if it is called before a task is due', () => {
   let sent = 0;
   const { clock, queue } = start(() => {
     sent += 1;
@@ -148,7 +148,7 @@ test('a timer that fires too early only sets the next one', () => {
   assert.equal(sent, 1);
 });
 
-test('retries without limit where the attempts are unlimited', async () => {
+test('a task is retried indefinitely if maxAttempts is -1', async () => {
   let sent = 0;
   const { clock, queue } = start(
     (_, done) => {
@@ -167,7 +167,7 @@ test('retries without limit where the attempts are unlimited', async () => {
   assert.ok(sent > 500);
 });
 
-test('stops at the hundredth attempt by default', async () => {
+test('a task is deleted after 100 attempts by default', async () => {
   let sent = 0;
   const { clock, queue } = start((_, done) => {
     sent += 1;
@@ -183,7 +183,7 @@ test('stops at the hundredth attempt by default', async () => {
   assert.equal(queue.remembered.has(`${NAME}/tasks/1`), false, 'forgotten after an hour');
 });
 
-test('with a duration it retries until both the duration and the attempts are used up', async () => {
+test('with maxRetryDuration, a task is retried until both the duration and the attempts run out', async () => {
   let sent = 0;
   const { clock, queue } = start(
     (_, done) => {
@@ -206,7 +206,7 @@ test('with a duration it retries until both the duration and the attempts are us
   assert.equal(sent, 7, 'at 0, 10, … 60 seconds');
 });
 
-test('a task that runs twice at once on demand is retried once, and ends with the first success', async () => {
+test('two concurrent forced runs of a task cause one retry, and the first success removes the task', async () => {
   const finish: ((status: number) => void)[] = [];
   const { clock, queue } = start((_, done) => finish.push((status) => done({ kind: 'response', status })));
   const task = taskAt(START_MS + HOUR_MS, 1, clock.now());
@@ -228,7 +228,7 @@ test('a task that runs twice at once on demand is retried once, and ends with th
   assert.deepEqual([finish.length, queue.stats().inFlight, clock.timers()], [4, 0, 0]);
 });
 
-test('after close nothing is dispatched and late outcomes are ignored', async () => {
+test('a closed queue dispatches nothing and ignores late outcomes', async () => {
   const waiting: (() => void)[] = [];
   const { clock, queue } = start((_, done) => waiting.push(() => done({ kind: 'response', status: 500 })));
   queue.add(taskAt(START_MS, 1, clock.now()));

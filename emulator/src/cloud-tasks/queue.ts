@@ -1,8 +1,9 @@
 /**
- * One queue at work: holds tasks by schedule time, dispatches them within the rate limits, retries and forgets them.
- * A task is never dispatched before its time by the clock. It is gone only after a 2xx, after its last attempt, or when
- * it is deleted, purged or too old; a response that is lost means another attempt, so a target may see a task twice.
- * Everything is in memory: a crash of the process loses it.
+ * An in-memory queue that orders tasks by schedule time, dispatches them within the rate limits and retries them. A
+ * task is never dispatched early. It is removed only after a 2xx or its last attempt, or when it is deleted, purged or
+ * expired.
+ *
+ * A lost response causes another attempt, so a target may receive a task twice. A process crash loses all tasks.
  */
 import type { Clock } from '../clock.ts';
 import { createAlarm } from './alarm.ts';
@@ -21,26 +22,26 @@ import { createTokenBucket } from './token-bucket.ts';
 export type QueuePorts = AttemptPorts & Readonly<{ clock: Clock; log: (line: string) => void }>;
 
 export type Queue = Readonly<{
-  /** As it is now. */
+  /** The current settings. */
   readonly config: QueueConfig;
   /** Tasks by name, in the order of creation. */
   readonly tasks: Pick<LargeMap<string, Task>, 'get' | 'has' | 'size' | 'values'>;
-  /** The same without a look for those that are too old, which it leaves out. Changes nothing. */
+  /** Iterates over the unexpired tasks without deleting the expired ones. */
   held(): Iterable<Task>;
-  /** The tasks with the attempts that they have had until now, whenever the result is read. */
+  /** Returns the tasks as they are now, even if the iterator is read after further attempts. */
   snapshot(): IteratorObject<Task>;
-  /** Of the tasks that were here recently. */
+  /** The names of recently removed tasks. */
   readonly remembered: RememberedNames;
-  /** Takes a task in. It is dispatched by the next `pump`, so that the caller can show it undispatched. */
+  /** Adds a task without dispatching it until the next `pump`, so that the caller can return its initial state. */
   add(task: Task): void;
   remove(task: Task): void;
   purge(): void;
   setPaused(paused: boolean): void;
-  /** Other limits and retries, for the tasks that wait here too. */
+  /** Applies new settings, including to tasks that are already waiting. */
   reconfigure(config: QueueConfig): void;
-  /** Dispatches at once, whatever the limits, the state and the schedule time say. */
+  /** Dispatches the task immediately, ignoring its schedule time, the rate limits and a paused state. */
   run(task: Task): void;
-  /** Dispatches all that is due and allowed, and sets the timer for the next. */
+  /** Dispatches all due tasks that the limits allow, and sets the timer for the next task. */
   pump(): void;
   toMessage(): object;
   past(): QueuePast;
@@ -48,7 +49,7 @@ export type Queue = Readonly<{
   close(): void;
 }>;
 
-/** What a queue may have been through before. */
+/** The pause state and last purge time, for restoring a queue. */
 export type QueuePast = Readonly<{ paused?: boolean; purgedMs?: number | undefined }>;
 
 export function createQueue(
@@ -69,7 +70,10 @@ export function createQueue(
   let closed = false;
   let { purgedMs } = past;
 
-  /** For each snapshot, the tasks that have changed since, as they were. Weak, because a reader may go away at any point. */
+  /**
+   * For each open snapshot, the original copies of tasks that have since changed. The references are weak, because a
+   * reader may abandon its iterator.
+   */
   const snapshots = new Set<WeakRef<Map<Task, Task>>>();
   const beforeChange = (task: Task): void => {
     for (const snapshot of snapshots) {
@@ -81,10 +85,10 @@ export function createQueue(
 
   const alarm = createAlarm(clock, () => pump());
 
-  // No task is too old before: a map whose first entries were deleted is slow to find the one that is now first.
+  // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
   let oldestEndsMs = Number.POSITIVE_INFINITY;
 
-  // At every look at the queue, also where nothing is dispatched: a timer would make a paused queue look busy.
+  // Expiry is checked on every access instead of by a timer, because a timer would make a paused queue look busy.
   const expire = (): void => {
     if (clock.now() < oldestEndsMs) return;
     for (const task of expired(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
@@ -100,7 +104,7 @@ export function createQueue(
       const task = waiting.first();
       if (task === undefined) return alarm.set(undefined);
       if (task.dueMs > now) return alarm.set(task.dueMs);
-      // The end of an attempt pumps again.
+      // No timer is needed, because `pump` runs again when an attempt ends.
       if (inFlight >= config.rateLimits.maxConcurrentDispatches) return alarm.set(undefined);
       const waitMs = bucket.take(now);
       if (waitMs > 0) return alarm.set(now + waitMs);
@@ -109,7 +113,7 @@ export function createQueue(
     }
   };
 
-  /** `forcedAtMs`: when RunTask was called, from which its retry counts. */
+  /** `forcedAtMs` is the time of the RunTask call, from which the retry's backoff is measured. */
   const dispatch = (task: Task, forcedAtMs: number | undefined): void => {
     inFlight += 1;
     counts.dispatched += 1;
@@ -125,14 +129,14 @@ export function createQueue(
   };
 
   const settle = (task: Task, outcome: Outcome, record: AttemptRecord, forcedAtMs?: number): void => {
-    // Deleted, purged, or finished by another attempt (RunTask) in the meantime.
+    // The task was deleted, purged or completed by another attempt (RunTask) in the meantime.
     if (tasks.get(task.name) !== task) return;
     if (isSuccess(outcome)) {
       counts.succeeded += 1;
       forget(task);
       return;
     }
-    // Another attempt is still running or has already set the next try.
+    // The attempt that is still running will schedule the retry.
     if (task.inFlight > 0) return;
     const now = clock.now();
     const failure = `${describeOutcome(outcome)} at attempt ${task.dispatches}`;

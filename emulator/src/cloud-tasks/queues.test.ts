@@ -19,7 +19,7 @@ const nameOf = (id: string): string => `${fixture.parent}/queues/${id}`;
 const create = (id: string, settings: object = {}) =>
   fixture.client.createQueue({ parent: fixture.parent, queue: { name: nameOf(id), ...settings } });
 
-/** Rejects with this code, and this text or one that holds it. */
+/** Returns a validator for an error with this code and an equal or matching message. */
 function refusal(code: number, text: string | RegExp) {
   return (error: Error & { code?: number; details?: string }) => {
     assert.equal(error.code, code, error.message);
@@ -29,7 +29,7 @@ function refusal(code: number, text: string | RegExp) {
   };
 }
 
-test('creates a queue with the defaults of the service', async () => {
+test("createQueue applies the real service's defaults", async () => {
   const [queue] = await create('defaults');
   assert.equal(queue.name, nameOf('defaults'));
   assert.equal(queue.state, 'RUNNING');
@@ -49,7 +49,7 @@ test('creates a queue with the defaults of the service', async () => {
   assert.equal(retry?.maxRetryDuration, null);
 });
 
-test('keeps what is set, unlimited attempts among it, and shows it again', async () => {
+test('getQueue returns the settings given to createQueue, including unlimited attempts', async () => {
   await create('settings', {
     rateLimits: { maxDispatchesPerSecond: 1, maxConcurrentDispatches: 5 },
     retryConfig: {
@@ -78,7 +78,7 @@ test('keeps what is set, unlimited attempts among it, and shows it again', async
   assert.equal(queue.appEngineRoutingOverride?.service, 'republisher');
 });
 
-test('answers the recorded errors for a queue that exists or is badly named', async () => {
+test("createQueue rejects a duplicate or invalid name with the real service's errors", async () => {
   await create('twice');
   await assert.rejects(create('twice'), refusal(status.ALREADY_EXISTS, 'Queue already exists'));
   const badName = refusal(
@@ -90,7 +90,7 @@ test('answers the recorded errors for a queue that exists or is badly named', as
   await create('x'.repeat(100));
 });
 
-test('answers the recorded errors for an unknown queue', async () => {
+test("methods on an unknown queue return the real service's NOT_FOUND errors", async () => {
   const { client } = fixture;
   const name = nameOf('unknown');
   const unknown = refusal(status.NOT_FOUND, UNKNOWN_QUEUE);
@@ -107,7 +107,7 @@ test('answers the recorded errors for an unknown queue', async () => {
   );
 });
 
-test('remembers the name of a deleted queue for seven days', async () => {
+test('the name of a deleted queue cannot be reused for seven days', async () => {
   const { client, clock } = fixture;
   await create('gone');
   await client.deleteQueue({ name: nameOf('gone') });
@@ -124,7 +124,7 @@ test('remembers the name of a deleted queue for seven days', async () => {
   await create('gone');
 });
 
-test('lists the queues of one location in order, page by page', async () => {
+test("listQueues returns a location's queues in name order, with paging and filtering", async () => {
   const parent = 'projects/other/locations/europe-west1';
   for (const id of ['c', 'a', 'e', 'b', 'd']) {
     await fixture.client.createQueue({ parent, queue: { name: `${parent}/queues/${id}` } });
@@ -152,7 +152,7 @@ test('lists the queues of one location in order, page by page', async () => {
   );
 });
 
-test('refuses settings outside the limits of the service, naming the field', async () => {
+test('createQueue rejects an out-of-range setting and names the field', async () => {
   const refused: readonly (readonly [object, RegExp])[] = [
     [{ rateLimits: { maxDispatchesPerSecond: 501 } }, /^RateLimits.maxDispatchesPerSecond must be less/],
     [{ rateLimits: { maxDispatchesPerSecond: -1 } }, /^RateLimits.maxDispatchesPerSecond cannot be negative/],
@@ -170,12 +170,12 @@ test('refuses settings outside the limits of the service, naming the field', asy
   }
 });
 
-test('answers UNIMPLEMENTED for what it does not do, instead of ignoring it', async () => {
+test('createQueue returns UNIMPLEMENTED for stackdriverLoggingConfig', async () => {
   const unimplemented = refusal(status.UNIMPLEMENTED, /./);
   await assert.rejects(create('logs', { stackdriverLoggingConfig: { samplingRatio: 1 } }), unimplemented);
 });
 
-test('purging deletes all tasks, remembers their names and notes the time', async () => {
+test('purgeQueue deletes all tasks, reserves their names and sets purgeTime', async () => {
   const { client, clock, target } = fixture;
   await create('purged');
   const task = {
@@ -195,7 +195,7 @@ test('purging deletes all tasks, remembers their names and notes the time', asyn
   assert.equal(target.received.length, 0);
 });
 
-test('refuses options out of their range and names a port that is taken', async () => {
+test('startCloudTasks rejects out-of-range options and a port that is in use', async () => {
   const clock = manualClock(START_MS);
   await (await startCloudTasks({ clock, rememberTaskNamesForMs: 24 * HOUR_MS })).close();
   await assert.rejects(startCloudTasks({ clock, rememberTaskNamesForMs: 24 * HOUR_MS + 1 }), RangeError);

@@ -1,24 +1,24 @@
 /**
- * Names that may not be used again for a while after their owner is gone (tombstones).
- * Memory stays bounded by what was added within the time: older ones are dropped as new ones come.
+ * Tombstones for names that cannot be reused for a while after their resource is deleted. Expired names are dropped as
+ * new ones are added, which bounds the memory.
  */
 import type { Clock } from '../clock.ts';
 
 export type RememberedNames = Readonly<{
   add(name: string): void;
   has(name: string): boolean;
-  /** Those that are remembered, the oldest first, with when that ends in milliseconds since the epoch. */
+  /** Returns the unexpired names, oldest first, with their expiry times in milliseconds since the epoch. */
   all(): Readonly<{ names: readonly string[]; endsMs: readonly number[] }>;
-  /** The oldest first, before any is added. */
+  /** Restores a saved name. Call it oldest first, and before any `add`. */
   restore(name: string, untilMs: number): void;
   clear(): void;
 }>;
 
 export function createRememberedNames(clock: Clock, forMs: number): RememberedNames {
-  // A Map keeps the order of insertion, and all live equally long: the first is the oldest, but for what was restored
-  // from a server that remembers for longer.
+  // A Map keeps insertion order and all names have the same lifetime, so the first entry expires first. The exception
+  // is names restored from a server with a longer lifetime.
   const until = new Map<string, number>();
-  // None ends before: a map whose first entries were deleted is slow to find the one that is now first.
+  // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
   let firstEndMs = Number.POSITIVE_INFINITY;
   const remember = (name: string, end: number): void => {
     until.set(name, end);
@@ -45,7 +45,7 @@ export function createRememberedNames(clock: Clock, forMs: number): RememberedNa
     all() {
       const now = clock.now();
       dropExpired(now);
-      // Two lists, because a pair for each of a million names would stall the servers.
+      // Returns two parallel arrays, because allocating a pair for each of a million names would stall the servers.
       const ends = [...until.values()];
       const lasts = (_: unknown, i: number): boolean => (ends[i] ?? 0) > now;
       return { names: [...until.keys()].filter(lasts), endsMs: ends.filter(lasts) };

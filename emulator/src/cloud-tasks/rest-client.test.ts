@@ -25,7 +25,7 @@ const nameOf = (id: string): string => `${fixture.parent}/queues/${id}`;
 const createQueue = (id: string, settings: object = {}) =>
   rest.client.createQueue({ parent: fixture.parent, queue: { name: nameOf(id), ...settings } });
 
-/** What both clients return for the same name is the same message. */
+/** Asserts that the REST and gRPC clients return the same task, and returns it. */
 async function seenAlike(name: string): Promise<object> {
   const [overRest] = await rest.client.getTask({ name, responseView: 'FULL' });
   const [overGrpc] = await fixture.client.getTask({ name, responseView: 'FULL' });
@@ -34,7 +34,7 @@ async function seenAlike(name: string): Promise<object> {
   return overRest;
 }
 
-test('a queue goes through its life over REST', async () => {
+test('the REST client can create, update, pause, resume, purge and delete a queue', async () => {
   const settings = {
     rateLimits: { maxDispatchesPerSecond: 1.5, maxConcurrentDispatches: 5 },
     retryConfig: { maxAttempts: -1, minBackoff: { nanos: 500_000_000 }, maxRetryDuration: { seconds: 90 } },
@@ -71,7 +71,7 @@ test('a queue goes through its life over REST', async () => {
   assert.match(rest.requests[1] ?? '', /^PATCH \/v2\/projects\/[^?]+\/life\?updateMask=/);
 });
 
-test('a task goes through its life over REST, bytes and times untouched', async () => {
+test('a task created over REST keeps its bytes and times, and is dispatched', async () => {
   await createQueue('tasks');
   const body = Buffer.from([0x1f, 0x8b, 0x08, 0x00, 0xff, 0xfe, 0x80]);
   const seconds = START_MS / 1000 + 5;
@@ -114,7 +114,7 @@ test('a task goes through its life over REST, bytes and times untouched', async 
   });
 });
 
-test('runs, lists and deletes tasks over REST, and shows a failed attempt as gRPC does', async () => {
+test('the REST client can run, list and delete tasks, and sees the same failed attempt as gRPC', async () => {
   await createQueue('listed');
   await rest.client.pauseQueue({ name: nameOf('listed') });
   const create = async (task: object) =>
@@ -147,7 +147,7 @@ test('runs, lists and deletes tasks over REST, and shows a failed attempt as gRP
   );
 });
 
-test('errors arrive with the code and the text that gRPC gives', async () => {
+test('REST errors have the same code and message as gRPC errors', async () => {
   await createQueue('errors');
   const task = { name: `${nameOf('errors')}/tasks/a`, scheduleTime: { seconds: START_MS / 1000 + 3600 } };
   const httpRequest = { url: fixture.target.url };
@@ -168,7 +168,7 @@ test('errors arrive with the code and the text that gRPC gives', async () => {
     const [overRest, overGrpc] = await Promise.all(
       [rest.client, fixture.client].map(async (client) => {
         const error = (await call(client).catch((caught: unknown) => caught)) as Error & { code?: number };
-        // The gRPC client puts the code in front of the text.
+        // The gRPC client prefixes the message with the status code.
         return [error.code, error.message.replace(/^\d+ [A-Z_]+: /, '')] as const;
       }),
     );

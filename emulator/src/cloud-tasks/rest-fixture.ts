@@ -1,4 +1,4 @@
-/** For tests: the REST form of a Cloud Tasks server on an HTTP port, and Google's own client for it. */
+/** Test fixture: serves a Cloud Tasks server's REST API on an HTTP port, with Google's REST client. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -18,7 +18,7 @@ const BASE = '/v2/projects/demo-project/locations/us-central1';
 
 async function call(method: string, path: string, body?: unknown): Promise<RestAnswer> {
   const text = body === undefined || typeof body === 'string' ? (body ?? '') : JSON.stringify(body);
-  // Not fetch, which sends no body with a GET.
+  // Uses node:http, because fetch cannot send a body with GET.
   const headers = { 'content-length': Buffer.byteLength(text) };
   const sent = request(`http://${fixture.tasks.address}${BASE}${path}`, { method, headers }).end(text);
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
@@ -27,7 +27,7 @@ async function call(method: string, path: string, body?: unknown): Promise<RestA
 const post = (body: unknown, query = '') => call('POST', `/queues/delay-queue/tasks${query}`, body);
 const messageOf = ({ body }: RestAnswer): string => (body as { error: { message: string } }).error.message;
 
-test('answers proto3 JSON: camel case, times in RFC 3339, durations in seconds, defaults left out', async () => {
+test('responses use proto3 JSON: camel case, RFC 3339 times, durations in seconds and no defaults', async () => {
   assert.deepEqual(await call('GET', '/queues/delay-queue'), {
     status: 200,
     body: {
@@ -60,7 +60,7 @@ test('answers proto3 JSON: camel case, times in RFC 3339, durations in seconds, 
   });
 });
 
-test('writes enums as numbers when asked, and reads both', async () => {
+test('enums are accepted as names or numbers, and returned as numbers on request', async () => {
   const query = '?$alt=json%3Benum-encoding=int&$prettyPrint=0&key=k';
   const task = { httpRequest: { url: 'http://127.0.0.1:9/', httpMethod: 4 } };
   const { body } = await post({ task, responseView: 2 }, query);
@@ -76,7 +76,7 @@ test('writes enums as numbers when asked, and reads both', async () => {
   }
 });
 
-test('B25: refuses a body that it cannot read, base64 that is none included, naming the place', async () => {
+test('B25: a malformed body, including invalid base64, gets 400 with the location of the error', async () => {
   const http = (request: object) => ({
     task: { httpRequest: { url: 'http://127.0.0.1:9/', ...request } },
   });
@@ -119,7 +119,7 @@ test('B25: refuses a body that it cannot read, base64 that is none included, nam
   );
 });
 
-test('refuses a query or a body where none belongs, and a form that it does not speak', async () => {
+test('rejects unknown query parameters, an unexpected body and alt=media with 400', async () => {
   const refused: readonly (readonly [string, string, unknown, RegExp])[] = [
     ['GET', '/queues?pageSize=x', undefined, /Invalid value at 'page_size'/],
     ['GET', '/queues?page=1', undefined, /Cannot bind query parameter\. Field 'page' could not be found/],
@@ -135,7 +135,7 @@ test('refuses a query or a body where none belongs, and a form that it does not 
   }
 });
 
-test('the path names what is meant, whatever the body says', async () => {
+test('the resource name in the path overrides the name in the body', async () => {
   const body = { name: 'projects/p/locations/l/queues/other', retryConfig: { maxAttempts: '3' } };
   const changed = await call('PATCH', '/queues/delay-queue?updateMask=retryConfig.maxAttempts', body);
   assert.equal(changed.status, 200);
@@ -145,7 +145,7 @@ test('the path names what is meant, whatever the body says', async () => {
   assert.equal(snake.status, 200);
 });
 
-test('maps codes to HTTP statuses', async () => {
+test('gRPC status codes are mapped to HTTP statuses', async () => {
   const at = (path: string, method = 'GET', body?: unknown) => call(method, path, body);
   assert.equal((await at('/queues/none')).status, 404);
   assert.equal((await at('/queues', 'POST', { name: fixture.queue })).status, 409);
@@ -163,7 +163,7 @@ test('maps codes to HTTP statuses', async () => {
   assert.match(messageOf(await at('/queues/%zz')), /The path has a bad escape/);
 });
 
-test('leaves paths of others alone', async () => {
+test('the REST handler returns undefined for paths outside the Cloud Tasks v2 API', async () => {
   for (const path of [
     '/',
     '/state',
@@ -175,7 +175,7 @@ test('leaves paths of others alone', async () => {
   }
 });
 
-test('dispatches what was created over REST', async () => {
+test('a task that is created and run over REST reaches its target', async () => {
   await call('POST', '/queues/delay-queue:purge', {});
   const { body } = await post({ task: { appEngineHttpRequest: { relativeUri: '/r', body: 'AAH/' } } });
   const { name } = body as { name: string };

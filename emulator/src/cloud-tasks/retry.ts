@@ -1,12 +1,12 @@
 /**
- * When a failed task is tried again, and when its attempts end. Pure.
- * Not modelled: the higher backoff that the service picks by itself under 429 and 503.
+ * Pure functions that decide when a failed task is retried and when retries stop. The real service's extra backoff
+ * after 429 and 503 is not modelled.
  */
 
 export type RetryConfig = Readonly<{
-  /** -1: without limit. */
+  /** -1 means unlimited. */
   maxAttempts: number;
-  /** Milliseconds since the first attempt; 0: no limit. */
+  /** Measured from the first attempt. 0 means unlimited. */
   maxRetryDurationMs: number;
   minBackoffMs: number;
   maxBackoffMs: number;
@@ -25,9 +25,9 @@ export function backoffMs(retry: RetryConfig, failures: number): number {
 }
 
 /**
- * Whether no further attempt is made. With both limits set, both must be reached (API reference,
- * RetryConfig.max_retry_duration). With unlimited attempts a duration decides alone, as the reference of queue.yaml,
- * to which it refers, says of an age limit without a retry limit.
+ * Returns whether retries stop. If both limits are set, both must be reached (API reference,
+ * RetryConfig.max_retry_duration). With unlimited attempts only the duration applies, as the queue.yaml reference
+ * specifies for an age limit without a retry limit.
  */
 export function givesUp(retry: RetryConfig, attempts: number, sinceFirstAttemptMs: number): boolean {
   const unlimited = retry.maxAttempts === -1;

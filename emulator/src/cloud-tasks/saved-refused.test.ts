@@ -95,7 +95,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
   ],
 ];
 
-test('refuses with one line that names the place what it could not have saved, and changes nothing', async (t) => {
+test('load rejects invalid state with a one-line error that gives its location, and changes nothing', async (t) => {
   const clock = manualClock(Date.parse(TIME));
   const server = await startCloudTasks({ clock });
   t.after(server.close);

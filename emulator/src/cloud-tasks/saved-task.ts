@@ -1,11 +1,9 @@
 /**
- * A task in a saved state: Task in Google's JSON form with its body, and beside it
- *
- *     executionCount    as in the header of this name
- *     previousResponse  { response, reason } of the last attempt that was answered or broke
- *     inFlight          it was being dispatched: it is due at once
- *
- * Headers that the service adds by itself are left out; limits on sizes, which are those of a request, do not hold here.
+ * The saved format of a task: Google's JSON Task with its body, plus these fields:
+ *     executionCount    the value of the TaskExecutionCount header
+ *     previousResponse  { response, reason } of the last finished attempt
+ *     inFlight          the task was being dispatched, so it is due immediately
+ * Headers that the service adds are omitted. Request size limits do not apply.
  */
 import {
   accepted,
@@ -117,7 +115,7 @@ function saveTarget(target: Target): object {
 export const saveRouting = ({ service, version, instance }: Routing): object =>
   meaningful({ service, version, instance });
 
-/** The headers from which the stored ones come, see `storedHeaders`. */
+/** Recovers the caller's original headers by reversing `storedHeaders`. */
 function given({ kind, headers }: Target): Headers | undefined {
   const own = Object.entries(headers).flatMap(([name, value]) => {
     if (name === 'Content-Length') return [];
@@ -136,7 +134,7 @@ const saveAttempt = ({ scheduleMicros, dispatchMs, responseMs, status }: Attempt
     responseStatus: status && meaningful(status),
   });
 
-/** Throws an error of one line for a task that this server could not take. */
+/** Throws a one-line error if this server cannot accept the task. */
 export function taskOf(
   saved: ReturnType<typeof TASK>,
   place: string,
@@ -148,7 +146,7 @@ export function taskOf(
   if (httpRequest !== null && appEngineHttpRequest !== null) {
     throw new SavedError(`${place} has httpRequest and appEngineHttpRequest. Expected: only one of them.`);
   }
-  // The time of a retry may be later than a request can ask for, and is set below.
+  // The schedule time is set afterwards, because a retry may be later than a request is allowed to specify.
   const message = { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime: null };
   const task = accepted(place, () => createTask(message, name, sequence, createTime, rules));
   const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_LIFE_MS);

@@ -1,6 +1,6 @@
 /**
- * Random traffic, saved and loaded at random moments with requests in flight, against a model of what each task still
- * has before it. The sender is a list of requests that the test answers when it likes.
+ * Runs random operations, with saves and loads while requests are in flight, and compares each task with a model. The
+ * fake sender collects requests, and the test decides when to respond.
  */
 import assert from 'node:assert/strict';
 import { createPolicies } from '../iam/policies.ts';
@@ -35,7 +35,7 @@ type Sent = Readonly<{ task: string; done: (outcome: Outcome) => void }>;
 type Model = {
   readonly queue: string;
   readonly createdMs: number;
-  /** Not before this time, unless it is run by hand. */
+  /** The earliest dispatch time, unless RunTask forces the task. */
   dueMs: number;
   dispatches: number;
   inFlight: number;
@@ -44,7 +44,7 @@ type Model = {
   succeeded: boolean;
 };
 
-/** A server in one process, without sockets. */
+/** Creates an in-process server without sockets. */
 function serverOf(clock: ManualClock, send: (task: string, retry: number, done: Sent['done']) => void) {
   const queues = new Map<string, Queue>();
   const sender: HttpSender = {
@@ -112,7 +112,10 @@ function world() {
   }
 
   const over = (task: string): Model => Object.assign(of(task), { state: 'over', overMs: clock.now() });
-  /** Those that are too old are over. When the server notices is its own business: so is how long it remembers them. */
+  /**
+   * Marks expired tasks as finished. The model does not specify when the server notices, or how long it reserves their
+   * names.
+   */
   const age = (): void => {
     for (const [task, { createdMs, state }] of models) {
       if (state === 'waiting' && clock.now() >= createdMs + LIFE_MS)
@@ -158,7 +161,7 @@ function world() {
       server.createTask({ ...request, task: message } as unknown as CreateTaskRequest);
     },
     answer,
-    /** A name is in use, remembered for an hour, or free. */
+    /** Checks that a task's name is in use, reserved for an hour, or free, as the model expects. */
     again(which: number) {
       const task = `t${which % Math.max(models.size, 1)}`;
       if (!models.has(task)) return;
@@ -225,13 +228,13 @@ function world() {
       }
       age();
       runAtOnce(server.prepare(saved))();
-      // What is heard of a request of before settles nothing.
+      // Responses to requests sent before the load must have no effect.
       for (const { done } of beside) done({ kind: 'response', status: 200 });
     },
-    /** Every task that is not over is dispatched until it succeeds. */
+    /** Runs the queues until every unfinished task has succeeded or expired. */
     drain() {
       for (const queue of Object.keys(SETTINGS)) this.resume(queue);
-      // Time enough to be tried before they are too old, even if the rate holds them up.
+      // Only tasks with an hour left before expiry must succeed, because the rate limit may delay the rest.
       const wanted = [...models].filter(
         ([, { state, createdMs, dueMs }]) =>
           state === 'waiting' && createdMs + LIFE_MS > Math.max(clock.now(), dueMs) + HOUR_MS,
@@ -277,7 +280,7 @@ const step = fc.oneof(
   ),
 );
 
-test('property: whenever it is saved and loaded, each task comes at its time, until it is over, and no more', async () => {
+test('property: across random saves and loads, no task runs early, is lost or runs after finishing', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
       const running = world();

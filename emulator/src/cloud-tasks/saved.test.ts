@@ -6,7 +6,7 @@ import { manualClock } from '../manual-clock.ts';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 
 const HOUR = 3_600_000;
-/** As through a file. */
+/** Round-trips the state through JSON, as saving it to a file would. */
 const filed = (saved: object): object => JSON.parse(JSON.stringify(saved)) as object;
 const clockAt = (now = START_MS) => manualClock(now);
 
@@ -32,7 +32,7 @@ async function create({ client, queue, target }: Fixture, id: string, rest: obje
   return name;
 }
 
-test('a fresh server has queues and tasks as they were, and the real client sees no difference', async (t) => {
+test("after save and load, a new server returns identical queues and tasks to Google's client", async (t) => {
   const first = await fixtureOf(t);
   const { client, clock, queue, parent, target, tasks } = first;
   await openQueue(first, {
@@ -95,7 +95,7 @@ test('a fresh server has queues and tasks as they were, and the real client sees
   assert.deepEqual(await listed(second), [late, own, bare, failing]);
   assert.deepEqual(second.tasks.save(), filed(saved));
 
-  // The second attempt counts the first, and a new task comes after those that were loaded.
+  // The retry's headers include the attempt before the save, and a new task is listed after the loaded tasks.
   second.clock.advance(250);
   await arrived(first, 2);
   await quiet(second);
@@ -108,7 +108,7 @@ test('a fresh server has queues and tasks as they were, and the real client sees
   assert.match(String((await listed(second)).at(-1)), /new$/);
 });
 
-test('names of tasks that are done and of deleted queues stay taken for as long as they would have been', async (t) => {
+test('reserved task and queue names keep their original expiry after save and load', async (t) => {
   const first = await fixtureOf(t);
   await openQueue(first);
   const done = await create(first, 'done');
@@ -130,7 +130,7 @@ test('names of tasks that are done and of deleted queues stay taken for as long 
   await second.client.createQueue(goneQueue);
 });
 
-test('an overdue task is dispatched at once, another at its time, and a paused queue waits', async (t) => {
+test('after load, overdue tasks run immediately, future tasks run on time and paused queues wait', async (t) => {
   const first = await fixtureOf(t);
   await openQueue(first);
   const at = (seconds: number) => ({ scheduleTime: { seconds: START_MS / 1000 + seconds } });
@@ -155,7 +155,7 @@ test('an overdue task is dispatched at once, another at its time, and a paused q
   assert.deepEqual(paths(), ['/soon', '/later']);
 });
 
-test('what was in flight is dropped without settling anything, and due again at once, once more than allowed', async (t) => {
+test('a task saved in flight is dispatched again after load, even beyond maxAttempts', async (t) => {
   const fixture = await fixtureOf(t);
   const { target, tasks, client, clock } = fixture;
   await openQueue(fixture, { retryConfig: { maxAttempts: 1 } });
@@ -167,7 +167,7 @@ test('what was in flight is dropped without settling anything, and due again at 
   const saved = filed(tasks.save());
   tasks.load({});
   assert.deepEqual([clock.timers(), tasks.stats().inFlight, tasks.stats().queues], [0, 0, 0]);
-  // The answer of the dropped one, if it could still be given, would be a success.
+  // A late success for a dropped request must not be counted.
   for (const { response } of target.received) response.writeHead(200).end();
   await sleep(30);
   assert.equal(tasks.stats().succeeded, 0);
@@ -186,7 +186,7 @@ test('what was in flight is dropped without settling anything, and due again at 
   assert.deepEqual(fixture.lines, []);
 });
 
-test('a task that was loaded ends at 31 days of age, and none is dispatched before its time', async (t) => {
+test('a loaded task expires 31 days after its original creation', async (t) => {
   const first = await fixtureOf(t);
   await openQueue(first);
   await first.client.pauseQueue({ name: first.queue });
@@ -198,7 +198,7 @@ test('a task that was loaded ends at 31 days of age, and none is dispatched befo
   assert.deepEqual((await second.client.listTasks({ parent: second.queue }))[0], []);
 });
 
-test('a name that was remembered for longer elsewhere does not keep shorter ones in the saved state', async (t) => {
+test('a loaded name with a long reservation does not keep later expired names in the saved state', async (t) => {
   const first = await fixtureOf(t);
   const { queue, clock, tasks, target } = first;
   const later = new Date(START_MS + 4 * HOUR).toISOString();
@@ -209,7 +209,7 @@ test('a name that was remembered for longer elsewhere does not keep shorter ones
   await arrived(first, 1);
   await quiet(first);
   clock.advance(2 * HOUR);
-  // Free again, and used again.
+  // The name's reservation has expired, so it can be reused.
   await create(first, 't', { scheduleTime: { seconds: (START_MS + 3 * HOUR) / 1000 } });
   const second = await fixtureOf(t, clock.now());
   second.tasks.load(filed(tasks.save()));

@@ -1,16 +1,14 @@
 /**
- * The state of the Cloud Tasks server as plain JSON data, and how it is put in place. Queues and tasks have Google's JSON
- * form; what is empty, zero or false may be left out, and `{}` is a server without queues.
- *
- *     queues[]               Queue (without what the service derives), and
- *       tasks[]                in the order of creation, see saved-task.ts
- *       rememberedTaskNames[]  { name, until }: names that cannot be used again before that time
- *       iamPolicy              a google.iam.v1.Policy, where one was set
- *     rememberedQueueNames[] the same of deleted queues
- *
- * A task that was in flight is due at once: its request may have been carried out or not, and a task comes at least once.
- * That attempt counts as dispatched and not as answered; when it was the last one, there is one more. Not kept: what
- * the rate limits had left (a queue begins with a full bucket), and the numbers of `stats()`.
+ * Saves and loads the Cloud Tasks server's state as plain JSON data. Queues and tasks use Google's JSON format. Empty,
+ * zero and false values may be omitted, and `{}` is a server without queues.
+ *     queues[]               Queue (without derived fields), plus:
+ *       tasks[]                in creation order, see saved-task.ts
+ *       rememberedTaskNames[]  { name, until }: names that cannot be reused before that time
+ *       iamPolicy              a google.iam.v1.Policy, if one was set
+ *     rememberedQueueNames[] the same for deleted queues
+ * A task that was in flight is due immediately, because delivery is at least once. The interrupted attempt counts as
+ * dispatched without a response. If it was the last attempt, the task gets one more. Rate limit tokens and the
+ * `stats()` counters are not saved, so a loaded queue starts with a full bucket.
  */
 import type { Clock } from '../clock.ts';
 import type { State } from '../faults/restart.ts';
@@ -48,13 +46,13 @@ import type { TargetRules } from './target.ts';
 export type SavedTasksPorts = Readonly<{
   clock: Clock;
   queues: Map<string, Queue>;
-  /** Of queues that were deleted. */
+  /** The names of recently deleted queues. */
   deletedNames: RememberedNames;
   policies: Policies;
   open(config: QueueConfig, past: QueuePast): Queue;
   nextSequence(): number;
   rules: Omit<TargetRules, 'routingOverride'>;
-  /** Nothing is heard of any request in flight after this. */
+  /** Aborts all requests in flight and ignores their outcomes. */
   dropRequests(): void;
 }>;
 
@@ -155,7 +153,7 @@ function saveQueue(queue: Queue): object {
   });
 }
 
-/** The queue with its tasks. It sets no timer and dispatches nothing before its first `pump`. */
+/** Restores a queue and its tasks. The queue sets no timer and dispatches nothing until its first `pump`. */
 function* openQueue(saved: ReturnType<typeof QUEUE>, place: string, ports: SavedTasksPorts) {
   const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...given } = saved;
   accepted(`${place}.name`, () => checkQueueName(given.name));
@@ -166,7 +164,7 @@ function* openQueue(saved: ReturnType<typeof QUEUE>, place: string, ports: Saved
   };
   const rules = { ...ports.rules, routingOverride: config.routingOverride };
   const queue = ports.open(config, { paused: state === 'PAUSED', purgedMs: purgeTime });
-  // Taken while it is empty: a later look would delete the tasks that are too old.
+  // Reads `tasks` while the queue is empty, because a later read would delete the expired tasks.
   const held = queue.tasks;
   yield* tasks((task, where) => {
     inQueue(task.name, `${where}.name`);
@@ -177,7 +175,7 @@ function* openQueue(saved: ReturnType<typeof QUEUE>, place: string, ports: Saved
   return { queue, policy: readPolicy(iamPolicy, place) };
 }
 
-/** The oldest first. A name is either in use or remembered. */
+/** Returns the reserved names, oldest first. A name cannot be both in use and reserved. */
 function* readNames(
   saved: LongList<Remembered>,
   isUsed: (name: string) => boolean,

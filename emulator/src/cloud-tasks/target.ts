@@ -1,6 +1,6 @@
 /**
- * Where a task goes: reads the HTTP or App Engine request of a new task, with defaults filled in.
- * Throws INVALID_ARGUMENT for what the service refuses and UNIMPLEMENTED for what this server cannot do.
+ * Parses a new task's HTTP or App Engine request and fills in the defaults. Throws INVALID_ARGUMENT for input that the
+ * real service rejects, and UNIMPLEMENTED for unsupported features.
  */
 import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';
 import { status } from '@grpc/grpc-js';
@@ -14,9 +14,9 @@ export type AppEngineTarget = Common &
   Readonly<{
     kind: 'appEngine';
     relativeUri: string;
-    /** That of the queue where it overrides, otherwise the task's own. */
+    /** The queue's routing override if it has one, otherwise the task's routing. */
     routing: Routing;
-    /** What the request asked for. */
+    /** The routing in the original request. */
     ownRouting: Routing;
   }>;
 export type Target = HttpTarget | AppEngineTarget;
@@ -25,14 +25,14 @@ export type Target = HttpTarget | AppEngineTarget;
 const MAX_URI_CHARACTERS = 2083;
 
 const METHODS = new Set(['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS']);
-/** Methods that may have a body, by kind of target (API reference, `body`). */
+/** The methods that allow a body, for each target type (API reference, `body`). */
 const HTTP_BODY = new Set(['POST', 'PUT', 'PATCH']);
 const APP_ENGINE_BODY = new Set(['POST', 'PUT']);
 
 export type TargetRules = Readonly<{
-  /** Whether there is an App Engine to send to. */
+  /** Whether an App Engine application is configured. */
   appEngine: boolean;
-  /** Whether there is a key to sign OIDC tokens with. */
+  /** Whether a key for signing OIDC tokens is configured. */
   oidcTokens: boolean;
   /** The queue's app_engine_routing_override. */
   routingOverride: Routing | undefined;
@@ -111,8 +111,8 @@ function parseAppEngine(request: AppEngineRequestMessage, rules: TargetRules): A
 }
 
 /**
- * The target with another override of its queue, which counts "no matter what the setting is for the task-level routing"
- * (API reference, Queue.app_engine_routing_override).
+ * Applies a queue's new routing override to a target. The override applies "no matter what the setting is for the
+ * task-level routing" (API reference, Queue.app_engine_routing_override).
  */
 export function rerouted(target: Target, override: Routing | undefined): Target {
   return target.kind === 'http' ? target : { ...target, routing: filledIn(override ?? target.ownRouting) };

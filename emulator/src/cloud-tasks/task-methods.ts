@@ -1,8 +1,7 @@
 /**
- * The task methods of google.cloud.tasks.v2.CloudTasks over the queues of one server. Each takes a request and returns
- * a response or throws a StatusError, with the codes and texts recorded from the service.
- * A repeated CreateTask with the same name makes no second task: it is answered ALREADY_EXISTS, also for a while after
- * the first one is gone.
+ * The task methods of google.cloud.tasks.v2.CloudTasks. Each returns a response, or throws a StatusError with the code
+ * and message recorded from the real service. Repeating CreateTask with the same name returns ALREADY_EXISTS, even for
+ * a while after the first task is removed.
  */
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
@@ -18,7 +17,7 @@ import { createTask, taskAsStored, taskToMessage, type Task } from './task.ts';
 
 /** Maximum page size (API reference, ListTasksRequest.page_size). */
 const MAX_PAGE_SIZE = 1000;
-/** Below the 4 MB that a gRPC client receives unless configured otherwise. */
+/** Stays below a gRPC client's default receive limit of 4 MB. */
 const MAX_PAGE_BYTES = 3_000_000;
 
 export type TaskMethodPorts = Readonly<{
@@ -27,7 +26,7 @@ export type TaskMethodPorts = Readonly<{
   appEngine: boolean;
   oidcTokens: boolean;
   maxTaskBytes: number;
-  /** Of the tasks in the order of creation, over all queues. */
+  /** Returns the next number in the creation order of tasks, across all queues. */
   nextSequence(): number;
   /** The size of a Task message on the wire. */
   sizeOf(task: object): number;
@@ -78,7 +77,7 @@ export function taskMethods(ports: TaskMethodPorts) {
       return taskToMessage(find(name).task, view);
     },
 
-    /** In the order of creation ("may be returned in any order", API reference). */
+    /** Lists tasks in creation order. The API reference allows any order. */
     listTasks(request: ListTasksRequest): object {
       const view = viewOf(request.responseView);
       const { tasks } = findQueue(queues, request.parent);
@@ -127,5 +126,5 @@ function viewOf(view: string): 'BASIC' | 'FULL' {
   throw invalidArgument(`The response view ${JSON.stringify(view)} is not one of BASIC, FULL.`);
 }
 
-/** Digits, as the service makes them, and evenly spread. */
+/** Generates a uniformly distributed numeric ID, like the real service. */
 const randomId = (): string => randomBytes(8).readBigUInt64BE().toString().padStart(20, '0');

@@ -1,5 +1,6 @@
 /**
- * A task: made from a request with every default filled in, and shown to clients. Pure but for the id that it is given.
+ * Builds a task from a request with all defaults applied, and converts it to response messages. The functions are pure,
+ * and the caller supplies the ID.
  */
 
 import type { HeapItem } from '../heap.ts';
@@ -28,11 +29,11 @@ export type Task = HeapItem & {
   target: Target;
   readonly createdMs: number;
   readonly deadlineMs: number;
-  /** Whether the deadline is the caller's own. */
+  /** Whether the caller specified the deadline. */
   readonly deadlineGiven: boolean;
-  /** As clients and targets see it: cut to microseconds. */
+  /** The schedule time that clients and targets see, truncated to microseconds. */
   scheduleMicros: number;
-  /** Attempts dispatched, answered, and counted in the ExecutionCount header. */
+  /** The numbers of attempts that were dispatched, got a response, and count toward the ExecutionCount header. */
   dispatches: number;
   responses: number;
   executions: number;
@@ -52,7 +53,7 @@ const DEFAULT_DEADLINE_MS = 600_000;
 const MIN_DEADLINE_MS = 15_000;
 const MAX_DEADLINE_MS = { http: 1_800_000, appEngine: 24 * HOUR_MS + 15_000 } as const;
 
-/** Throws INVALID_ARGUMENT or UNIMPLEMENTED, see target.ts. The name has been checked by the caller. */
+/** Throws INVALID_ARGUMENT or UNIMPLEMENTED (see target.ts). The caller must have validated the name. */
 export function createTask(
   message: TaskMessage,
   name: string,
@@ -77,7 +78,7 @@ export function createTask(
   };
 }
 
-/** The schedule time is rounded up to the clock's millisecond: a task is never early by a fraction either. */
+/** Rounds the due time up to a whole millisecond, so that a task is never even slightly early. */
 function parseSchedule(message: TaskMessage, now: number): { scheduleMicros: number; dueMs: number } {
   const present = { scheduleMicros: Math.floor(now * 1000), dueMs: now };
   if (message.scheduleTime == null) return present;
@@ -102,7 +103,7 @@ function parseDeadline(
   throw badDeadline(kind);
 }
 
-/** The task as it is now, whatever its attempts change later. */
+/** Returns a copy that later attempts do not modify. */
 export function copyTask(task: Task): Task {
   const copy = { ...task };
   if (task.first) copy.first = { ...task.first };
@@ -110,10 +111,10 @@ export function copyTask(task: Task): Task {
   return copy;
 }
 
-/** When it is too old. */
+/** Returns the time at which the task expires. */
 export const endOf = ({ createdMs }: Task): number => createdMs + TASK_LIFE_MS;
 
-/** The tasks that are too old, of all in the order of creation. */
+/** Yields the expired tasks. `tasks` must be in creation order. */
 export function* expired(tasks: Iterable<Task>, now: number): Generator<Task> {
   for (const task of tasks) {
     if (now < endOf(task)) return;
@@ -121,7 +122,9 @@ export function* expired(tasks: Iterable<Task>, now: number): Generator<Task> {
   }
 }
 
-/** The task as the service returns it. The basic view leaves out the body (API reference, Task.View). */
+/**
+ * Converts a task to the message that the service returns. The BASIC view omits the body (API reference, Task.View).
+ */
 export function taskToMessage(task: Task, view: 'BASIC' | 'FULL'): object {
   const body = view === 'FULL' ? { body: task.target.body } : {};
   return {
@@ -141,8 +144,8 @@ export function taskToMessage(task: Task, view: 'BASIC' | 'FULL'): object {
 }
 
 /**
- * What the service measures against its cap, by a published probe: the task as stored, without view and counters, an
- * App Engine deadline only where the caller gave one, and the routing as a host alone.
+ * Returns the message whose size the real service limits, according to a published probe. It omits the view and
+ * counters, includes an App Engine deadline only if the caller set one, and reduces the routing to its host.
  */
 export function taskAsStored(task: Task): object {
   const { target } = task;

@@ -4,7 +4,7 @@ import { createTokenBucket } from './token-bucket.ts';
 
 const ROUNDING = 1e-6;
 
-test('gives its burst at once and then one token per interval', () => {
+test('a token bucket allows a burst, then one token per interval', () => {
   const bucket = createTokenBucket(10, 3, 0);
   assert.deepEqual([bucket.take(0), bucket.take(0), bucket.take(0)], [0, 0, 0]);
   assert.equal(bucket.take(0), 100);
@@ -13,7 +13,7 @@ test('gives its burst at once and then one token per interval', () => {
   assert.equal(bucket.take(100), 100);
 });
 
-test('waiting as long as it says is always enough, also for rates without a finite fraction', () => {
+test('the wait that take returns is always long enough, even for rates that cause rounding', () => {
   for (const rate of [0.3, 3, 7, 499, 500]) {
     const bucket = createTokenBucket(rate, 1, 0);
     let now = 0;
@@ -28,7 +28,7 @@ test('waiting as long as it says is always enough, also for rates without a fini
   }
 });
 
-test('never holds more than its burst, and is not emptied by a clock that goes back', () => {
+test('a token bucket never exceeds its burst size and keeps its tokens if the clock goes back', () => {
   const bucket = createTokenBucket(500, 2, 1_000_000);
   assert.equal(bucket.take(500), 0);
   assert.deepEqual([bucket.take(9e9), bucket.take(9e9)], [0, 0]);

@@ -1,15 +1,16 @@
 /**
- * The rate limit of a queue: a token bucket that starts full. Time comes from the caller, so that it can be moved.
+ * A queue's rate limiter: a token bucket that starts full. The caller supplies the time, so it works with a movable
+ * clock.
  */
 
 export type TokenBucket = Readonly<{
-  /** Takes a token and returns 0, or takes none and returns the milliseconds until there is one. */
+  /** Takes a token and returns 0. If the bucket is empty, returns the milliseconds until the next token. */
   take(now: number): number;
-  /** From now on another rate and size: what was filled so far stays, up to the new size. */
+  /** Changes the rate and size. Existing tokens are kept, up to the new size. */
   resize(perSecond: number, size: number, now: number): void;
 }>;
 
-/** Rounding of many small refills may leave this much below a whole token. */
+/** The tolerance for rounding errors from many small refills. */
 const ROUNDING = 1e-9;
 
 export function createTokenBucket(rate: number, burst: number, startMs: number): TokenBucket {

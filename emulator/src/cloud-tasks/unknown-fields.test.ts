@@ -10,7 +10,7 @@ before(async () => {
 });
 after(() => fixture.close());
 
-/** Calls a method with the message's bytes followed by more bytes inside its second field (the queue or the task). */
+/** Calls a method with extra bytes appended to the request's second field (the queue or the task). */
 async function call(method: 'CreateQueue' | 'CreateTask', message: object, more: Buffer): Promise<number> {
   const definition = cloudTasksDefinition();
   const original = definition[method];
@@ -28,7 +28,7 @@ async function call(method: 'CreateQueue' | 'CreateTask', message: object, more:
   return code;
 }
 
-test('refuses a queue or a task with a field that its protos do not know', async () => {
+test('returns UNIMPLEMENTED for a queue or task with an unknown protobuf field', async () => {
   const queue = { name: fixture.queue };
   const field17 = Buffer.from([((17 * 8 + 2) % 128) | 128, 1, 0]);
   assert.equal(await call('CreateQueue', { parent: fixture.parent, queue }, field17), status.UNIMPLEMENTED);

@@ -22,7 +22,7 @@ const refusal = (call: Promise<unknown>): Promise<Refused> =>
     (error: unknown) => error as Refused,
   );
 
-test('settings out of range are refused in the words that the service was recorded with', async () => {
+test("out-of-range queue settings are rejected with the real service's messages", async () => {
   const cases: readonly (readonly [settings: object, words: string])[] = [
     [{ rateLimits: { maxDispatchesPerSecond: -1 } }, 'RateLimits.maxDispatchesPerSecond cannot be negative.'],
     [
@@ -61,7 +61,7 @@ test('settings out of range are refused in the words that the service was record
   }
 });
 
-test('a malformed name comes with the description and the link of what it should be, over gRPC and REST', async () => {
+test('the error for a malformed name includes a help link, over gRPC and REST', async () => {
   const { client, parent, queue, tasks } = fixture;
   const task = { httpRequest: { url: 'http://127.0.0.1/' } };
   const reference = 'https://cloud.google.com/tasks/docs/reference/rest/v2/projects.locations.queues';
@@ -102,7 +102,7 @@ test('a malformed name comes with the description and the link of what it should
   assert.deepEqual(error.details, [{ '@type': 'type.googleapis.com/google.rpc.Help', links: [queueLink] }]);
 });
 
-test('parents, deadlines and times out of range are refused in recorded words', async () => {
+test("invalid parents, deadlines and schedule times are rejected with the real service's messages", async () => {
   const { client, parent, queue } = fixture;
   const httpRequest = { url: 'http://127.0.0.1/' };
   const appEngineHttpRequest = { relativeUri: '/' };

@@ -1,6 +1,6 @@
 /**
- * The words with which the service refuses settings and names, by field. "Recorded" are public recordings of the
- * service; the others follow the pattern of those.
+ * The real service's error messages for invalid settings and names. Messages marked "recorded" come from public
+ * recordings of the service. The rest follow the same pattern.
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../edge/error-details.ts';
@@ -9,7 +9,7 @@ import { invalidArgument, type StatusError } from '../edge/status.ts';
 type Bound = 'low' | 'high';
 
 const SETTINGS = {
-  // Recorded.
+  // These messages are recorded.
   'RateLimits.maxDispatchesPerSecond': {
     low: 'cannot be negative.',
     high: 'must be less than or equal to 500.',
@@ -24,7 +24,7 @@ const SETTINGS = {
     low: 'cannot be negative.',
     high: 'must be less than or equal to RetryConfig.maxBackoff.',
   },
-  // By pattern.
+  // These messages follow the pattern of the recorded ones.
   'RetryConfig.maxBackoff': { low: 'cannot be negative.' },
   'RetryConfig.maxRetryDuration': { low: 'cannot be negative.' },
 } as const satisfies Readonly<Record<string, Readonly<Partial<Record<Bound, string>>>>>;
@@ -47,7 +47,7 @@ const NAMES = {
     description: 'Definition of queue name',
     url: `${REFERENCE}#Queue.FIELDS.name`,
   },
-  // The link by pattern.
+  // This link follows the pattern of the recorded one.
   task: {
     words:
       'Task name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>/tasks/<TASK_ID>".',
@@ -56,13 +56,13 @@ const NAMES = {
   },
 } as const;
 
-/** INVALID_ARGUMENT for a name that is none, with a link to what it should be. Recorded. */
+/** INVALID_ARGUMENT for a malformed name, with a link to its format. The message is recorded. */
 export function badName(of: keyof typeof NAMES): StatusError {
   const { words, ...link } = NAMES[of];
   return new DetailedError(status.INVALID_ARGUMENT, words, { type: 'Help', links: [link] });
 }
 
-/** The same for the last part of a task's name. Recorded. */
+/** INVALID_ARGUMENT for a malformed task ID. The message is recorded. */
 export function badTaskId(id: string): StatusError {
   const words = `Task ID "${id}" can contain only letters ([A-Za-z]), numbers ([0-9]), hyphens (-), or underscores (_). Task ID must between 1 and 500 characters.`;
   const { url } = NAMES.task;
@@ -72,28 +72,31 @@ export function badTaskId(id: string): StatusError {
   });
 }
 
-/** INVALID_ARGUMENT for a parent that is no location. Recorded. */
+/** INVALID_ARGUMENT for a parent that is not a location. The message is recorded. */
 export const badParent = (): StatusError => invalidArgument('Invalid resource field value in the request.');
 
-/** The same for a queue that is to be created elsewhere. Recorded. */
+/** INVALID_ARGUMENT for a queue name outside the request's parent. The message is recorded. */
 export const outsideParent = (name: string, parent: string): StatusError =>
   invalidArgument(`${name} must begin with ${parent}.`);
 
-/** The same for a task that is too large. Recorded are the first four words; documents disagree about the number. */
+/**
+ * INVALID_ARGUMENT for an oversized task. Only the first four words are recorded, and Google's documents disagree about
+ * the limit.
+ */
 export const tooLarge = (bytes: number, limit: number): StatusError =>
   invalidArgument(`Task size too large: ${bytes} bytes as stored, at most ${limit} are accepted.`);
 
-/** The same for a deadline out of its range. Recorded. */
+/** INVALID_ARGUMENT for an out-of-range dispatch deadline. The message is recorded. */
 export const badDeadline = (kind: 'http' | 'appEngine'): StatusError =>
   invalidArgument(`Task.dispatchDeadline must be between [15s, ${kind === 'http' ? '30m' : '24h15s'}].`);
 
-/** The same for a task too far ahead; the service writes the time as it is on the Pacific coast. Recorded. */
+/** INVALID_ARGUMENT for a schedule time too far ahead. The message is recorded, and shows US Pacific time. */
 export const tooFarAhead = (dueMs: number): StatusError =>
   invalidArgument(
     `The Task.scheduleTime, ${pacificTime(dueMs)}, is too far in the future. Schedule time must be no more than 720h in the future.`,
   );
 
-/** Not the format itself, which would bring 6 MB of locale data into every process at its start. */
+/** The formatter is created on demand, because it loads 6 MB of locale data. */
 const PACIFIC: Intl.DateTimeFormatOptions = {
   timeZone: 'America/Los_Angeles',
   hourCycle: 'h23',

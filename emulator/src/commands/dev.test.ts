@@ -79,14 +79,14 @@ test('runs the functions of a config file', async (t) => {
       () => `${line}: ${dev.out()}`,
     );
 
-  await t.test("prints a table and Desk's address, and nothing before them", () => {
+  await t.test("dev starts its output with the Ready line, the consumer table and Desk's address", () => {
     assert.match(dev.out(), /^Ready\./);
     assert.match(dev.out(), /^ {2}ledger +fifo +ledger +ledger-ordered$/m);
     assert.match(dev.out(), /^ {2}due +subscriber +reminders-due +your code$/m);
     assert.ok(dev.out().includes(`http://127.0.0.1:${base + 3}/desk/`));
   });
 
-  await t.test('drops a duplicate, in each of two functions of one kind', async () => {
+  await t.test('two dedup functions on one topic each drop a duplicate', async () => {
     await publish('orders', 'first', { dedupId: 'order-1' });
     for (const name of ['unique', 'audited']) assert.deepEqual(await receive(name, 1), ['first']);
     await publish('orders', 'first', { dedupId: 'order-1' });
@@ -105,7 +105,7 @@ test('runs the functions of a config file', async (t) => {
     assert.deepEqual(await receive('due', 1), ['call back']);
   });
 
-  await t.test('orders a shuffled stream', async () => {
+  await t.test('a fifo function delivers a shuffled stream in order', async () => {
     const send = (sequence: string) => publish('ledger', sequence, { sequenceKey: 'account-7', sequence });
     for (const sequence of ['4', '2', '5']) await send(sequence);
     await logged(/ledger +held: /);
@@ -113,7 +113,7 @@ test('runs the functions of a config file', async (t) => {
     assert.deepEqual(await receive('ordered', 5), ['1', '2', '3', '4', '5']);
   });
 
-  await t.test('stores a dead letter in Desk, whose doctor accepts the function', async () => {
+  await t.test("a dead letter is stored in Desk, and the doctor's checks of its function pass", async () => {
     await publish('reminders', 'never', { delay: 'soon' });
     await logged(/Stored a dead letter.*deadLetterConsumer=reminders/);
     assert.match(await request('desk/dead-letters/groups'), /reminders/);
@@ -122,7 +122,7 @@ test('runs the functions of a config file', async (t) => {
     assert.match(doctor, /Checks: \d+ skipped, \d+ ok/);
   });
 
-  await t.test('rejects a second dev in the folder, which leaves the first one alone', async () => {
+  await t.test("a second dev in the same folder exits with 1 and keeps the first one's dev.env", async () => {
     const second = shop.dev();
     assert.equal(await second.ended, 1);
     assert.match(second.err(), new RegExp(`^error: "dev" is already running .*process ${dev.process.pid}`));
@@ -140,7 +140,7 @@ test('runs the functions of a config file', async (t) => {
   });
 });
 
-test('serves Desk without any function, and starts again after SIGKILL', async (t) => {
+test('dev serves Desk for a project without functions, and can restart after SIGKILL', async (t) => {
   const shop = project(t, SUBSCRIBER);
   const killed = shop.dev();
   const environment = await shop.ready(killed);
@@ -182,7 +182,7 @@ test('serves Desk without any function, and starts again after SIGKILL', async (
   assert.match(again.err(), /The command exited with code 3/);
 });
 
-test('gives the command no usable Google credentials, and stops it on SIGTERM', async (t) => {
+test("dev gives the user's command no usable Google credentials, and stops it on SIGTERM", async (t) => {
   const script = `
     import { GoogleAuth } from ${JSON.stringify(import.meta.resolve('google-gax'))};
     process.on('SIGTERM', () => process.exit(7));
@@ -195,7 +195,7 @@ test('gives the command no usable Google credentials, and stops it on SIGTERM', 
   assert.equal(await dev.ended, 7);
 });
 
-test('prints the warnings of a file, and a subscriber logs them once when it starts', async (t) => {
+test("dev prints the config file's warnings, and each subscriber logs its own once at startup", async (t) => {
   const config = `functions:
   settle: { kind: delay, from: edits, to: settled, debounce: { key: body:/id, wait: 1s, maxWait: 5s } }
 subscribers:
@@ -228,7 +228,7 @@ subscribers:
   );
 });
 
-test('names a busy port, and leaves no file behind', async (t) => {
+test('dev names a port that is in use, and leaves no files behind', async (t) => {
   const base = await freeBase();
   const holder = createServer().listen(base + 1, '127.0.0.1');
   await once(holder, 'listening');
@@ -240,7 +240,7 @@ test('names a busy port, and leaves no file behind', async (t) => {
   assert.deepEqual(readdirSync(shop.path('.pubsub-guarantees')), ['.gitignore']);
 });
 
-test('has the TTL policies of a deployment', () => {
+test('dev uses the same TTL collections as the Terraform module', () => {
   const module = readFileSync(`${assetPath('terraformModules')}/store-firestore/main.tf`, 'utf8');
   const deployed = [...module.matchAll(/^ +([a-z-]+) += \{ indexed = .*ttl = "expiresAt" \}$/gm)];
   assert.deepEqual(

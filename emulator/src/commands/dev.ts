@@ -14,7 +14,7 @@ import { createWorkFolder } from './work-folder.ts';
 
 export type DevOptions = Readonly<{
   config?: string;
-  /** The first of the ports in a row, or 0 for any free ports. Default: 8700. */
+  /** The first of the consecutive ports, or 0 for any free ports. Default: 8700. */
   portBase?: number;
   command: readonly string[];
 }>;
@@ -37,14 +37,14 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
   const files = claimDevFiles(createWorkFolder(config));
   await checkConfig(config);
 
-  // A command has standard output to itself.
+  // If there is a command, standard output is reserved for it.
   const terminal = new Console(command.length > 0 ? process.stderr : process.stdout);
   const nameWidth = Math.max(...['republisher', ...Object.keys(config.functions)].map((name) => name.length));
   let now: (() => number) | undefined;
   const stack = await startDevStack(config, {
     ...(portBase !== 0 && { portBase }),
     log(line) {
-      // Routine lines of the start are left out. If the start fails, its error quotes the program's last lines.
+      // Hides info lines during startup. If startup fails, the error quotes the program's last lines.
       if (now === undefined && readLogLine(line).severity === 'info') return;
       terminal.log(terminalLine(line, now?.() ?? Date.now(), nameWidth));
     },

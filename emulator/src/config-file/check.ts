@@ -7,7 +7,7 @@ import type { Config, Keys, Problem, Variables } from './config.ts';
 import { deriveTopology } from './derive.ts';
 import type { Subscription } from './topology.ts';
 
-/** functions/src/config-check.ts, which this package cannot import. */
+/** The exports of functions/src/config-check.ts, which this package cannot import statically. */
 type ConfigCheck = Readonly<{
   checkFunction(
     kind: string,

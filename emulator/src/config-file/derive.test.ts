@@ -20,12 +20,12 @@ database: { name: shop, prefix: pg }
 `),
 );
 
-test('every function that keeps work for later has a sweep', () => {
+test('every function that stores deferred work has a sweep', () => {
   const swept = topology.functions.filter((each) => each.swept).map(({ name }) => name);
   assert.deepEqual(swept, ['relay', 'later', 'order', 'all', 'sagas']);
 });
 
-test('the republisher may publish exactly where delayed messages return', () => {
+test('ALLOWED_TOPICS lists exactly the topics that delayed messages are published to', () => {
   assert.equal(topology.republisher?.variables['ALLOWED_TOPICS'], 'billing-return,due,events,saga');
 });
 
@@ -63,7 +63,7 @@ test("the platform's timeout and the ack deadline follow HANDLER_TIMEOUT", () =>
   );
 });
 
-test('there is no queue and no republisher if nothing delays or orders', () => {
+test('there is no queue or republisher if no consumer uses delays or ordering', () => {
   const { queues, republisher, app } = deriveTopology(
     load('subscribers: { mail: { topic: orders, once: true } }'),
   );

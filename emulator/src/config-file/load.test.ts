@@ -8,7 +8,7 @@ import { checkConfig } from './index.ts';
 const withEnv = (kind: string, ...variables: readonly string[]): string =>
   `functions:\n  one:\n    kind: ${kind}\n    from: input\n    to: output\n    env:\n${variables.map((line) => `      ${line}\n`).join('')}`;
 
-test('reports mistakes of shape and of wiring together, in the order of their lines', () =>
+test('loadConfig reports schema and wiring errors together, in line order', () =>
   assertProblems(
     `regoin: europe-west1
 topics:
@@ -42,7 +42,7 @@ test('rejects a file that is empty, is not a map or is too large', async () => {
   await assertProblems(`# ${'x'.repeat(300_000)}`, /larger than the limit/);
 });
 
-test('treats unusual keys as data', async () => {
+test('loadConfig handles unusual keys such as __proto__ and constructor safely', async () => {
   await assertProblems('__proto__: { desk: true }\n', /^1: unknown key "__proto__"/);
   await assertProblems('topics: { "\\ud800": {} }\n', /^1: .*Unicode/);
   await assertProblems('topics: { "a%b/c~": {} }\n', /^1: "a%b\/c~" is not a valid name/);
@@ -99,7 +99,7 @@ subscribers:
     /^5: mail would lose the order in which ledger publishes to sorted/,
   ));
 
-test('rejects a second reader that would receive messages meant for the first', async () => {
+test('rejects a second consumer on the source topic of a pipeline or saga function', async () => {
   await assertProblems(
     'functions:\n  all: { kind: pipeline, from: orders, to: done }\nsubscribers:\n  mail: { topic: orders }',
     /^2: all and mail both read orders: mail would receive every delayed message twice/,
@@ -112,7 +112,7 @@ test('rejects a second reader that would receive messages meant for the first', 
   );
 });
 
-test('rejects contradictory settings of the republisher', async () => {
+test('rejects a republisher that sets both image and createApp', async () => {
   await assertProblems('republisher: { image: gcr.io/p/r, createApp: true }', /^1: image selects Cloud Run/);
 });
 
@@ -122,7 +122,7 @@ test('createApp uses the default service only if the file names no other', () =>
   assert.equal(serviceOf('{ createApp: true, service: republisher }'), 'republisher');
 });
 
-test('maxInstances is a positive integer', async () => {
+test('maxInstances must be a positive integer', async () => {
   const withLimit = (limit: string) =>
     `functions:\n  once: { kind: dedup, from: aaa, to: bbb, maxInstances: ${limit} }`;
   assert.equal(load(withLimit('3')).functions['once']?.maxInstances, 3);
@@ -154,7 +154,7 @@ test('rejects variables that are derived, unknown, secret or for another kind', 
   );
 });
 
-test('a missing sweep, a wrong list of allowed topics and a republisher on another database cannot be written', async () => {
+test("the config file cannot override the sweep, the allowed topics or the republisher's database", async () => {
   await assertProblems(
     `${withEnv('delay', 'ALLOWED_TOPICS: other', 'FIRESTORE_DATABASE: other', 'COLLECTION_PREFIX: other')}    sweep: false
 republisher:
@@ -198,7 +198,7 @@ test('reports conflicting timeouts and retention periods at the variable that ca
   );
 });
 
-test("looks for a saga's module beside the config file", async () => {
+test("a saga's module path is resolved relative to the config file", async () => {
   const file =
     'functions:\n  sagas:\n    kind: saga\n    from: saga\n    steps: [stock]\n    module: ./sagas.ts\n';
   await assertProblems(file, /^6: sagas: there is no file .*sagas\.ts$/);

@@ -29,7 +29,7 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
   };
   const others = [...misshapen, ...ruleProblems(config), ...wiringProblems(config)]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
-    // On such a line, a second error is usually a consequence of the first.
+    // A second error on a line with a portability problem is usually a consequence of that problem.
     .filter(({ line }) => !unportable.some((problem) => problem.line === line));
   rejectLines(path, [...unportable, ...others]);
   return config;

@@ -7,10 +7,10 @@ import { regionOfLocation } from './regions.ts';
 type Version = Readonly<{ id: string; createTime?: string; envVariables?: Readonly<Record<string, string>> }>;
 type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<string, number>> }> }>;
 
-/** Versions without traffic that stay for a rollback. An app may have 210 versions in all. */
+/** The number of idle versions to keep for rollback. An app may have 210 versions in total. */
 const SPARE_VERSIONS = 4;
 
-/** The republisher of every release needs these variables to start. The doctor and the script have the same rule. */
+/** Every release's republisher requires these variables. The doctor and the gcloud script use the same rule. */
 const isRepublisher = ({ envVariables: variables = {} }: Pick<Version, 'envVariables'>): boolean =>
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
@@ -86,7 +86,7 @@ export async function deleteOldVersions(google: GoogleProject, service: string):
   return old.length;
 }
 
-/** App Engine cannot delete `default`, and a service with a version of the user's is not ours to delete. */
+/** App Engine cannot delete `default`, and a service that has one of the user's versions must be kept. */
 export async function canDeleteService(google: GoogleProject, service: string): Promise<boolean> {
   if (service === 'default') return false;
   const { serving, idle } = await readVersions(google, service);

@@ -8,7 +8,7 @@ export async function ask(question: string): Promise<string> {
     terminal.once('line', resolve).once('close', () => resolve(undefined));
   });
   terminal.close();
-  // Only a line that the user typed in a terminal has ended the prompt's line.
+  // The prompt's line already ends with a newline only if the user typed a reply in a terminal.
   if (!process.stdin.isTTY || answer === undefined) process.stdout.write('\n');
   return answer?.trim() ?? '';
 }

@@ -1,4 +1,7 @@
-/** The parts of `deploy` that need no tool. terraform/checks/src/deploy-*.check.ts run the whole command. */
+/**
+ * Tests the parts of `deploy` that need neither Terraform nor gcloud. terraform/checks/src/deploy-*.check.ts run the
+ * whole command.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -42,7 +45,7 @@ for (const [change, problem] of [
   [{ subscribers: { billing: { ...BILLING, inOrder: false } } }, /loses `inOrder`/],
   [{ republisher: null }, /republisher \(Cloud Run\) is removed/],
 ] as const) {
-  test(`a deployment stops until it is retired: ${problem.source}`, () => {
+  test(`deploy requires --retire for this change: ${problem.source}`, () => {
     const losses = lossesAfter(change);
     assert.equal(losses.length, 1);
     assert.throws(() => requireNoLoss(losses, ['other']), problem);
@@ -50,7 +53,7 @@ for (const [change, problem] of [
   });
 }
 
-test('a deployment stops if `debounce` or a return topic goes away, but not if they are added', () => {
+test('deploy stops if `debounce` or a return topic is removed, but not if one is added', () => {
   const plain = { kind: 'delay', from: 'orders', to: 'due' };
   const layout = (
     reminders: Layout['functions'][string],
@@ -73,7 +76,7 @@ test('a deployment stops if `debounce` or a return topic goes away, but not if t
   }
 });
 
-test('another project, region, database or prefix cannot be retired', () => {
+test('--retire cannot accept a change of project, region, database or prefix', () => {
   for (const key of ['project', 'region', 'database', 'prefix']) {
     assert.throws(
       () => requireNoLoss(lossesAfter({ [key]: 'other' }), [key]),
@@ -82,7 +85,7 @@ test('another project, region, database or prefix cannot be retired', () => {
   }
 });
 
-test('additions and dropping `once` lose nothing, so --retire has nothing to match', () => {
+test('adding a subscriber or removing `once` is not a loss, so --retire matches nothing', () => {
   const losses = lossesAfter({ subscribers: { billing: { ...BILLING, once: false }, audit: BILLING } });
   assert.deepEqual(losses, []);
   assert.throws(() => requireNoLoss(losses, ['billing']), /--retire billing matches nothing/);
@@ -124,7 +127,7 @@ test("retiring a function also accepts the loss of Desk's subscription on its de
   assert.equal(requireNoLoss(losses, ['reminders', 'desk']).length, 2);
 });
 
-test('only a deployment with a subscription, queue or database is tied to its project', () => {
+test('a project change is rejected only if the deployment has a subscription, queue or database', () => {
   const moved: ResourceChange = {
     address: 'module.guarantees.terraform_data.topology',
     type: 'terraform_data',

@@ -8,7 +8,7 @@ export type Target = Readonly<{
   folder: string;
   /** Plans for an empty project, without any call to Google. Such a plan is never applied. */
   offline: boolean;
-  /** Writes the zips, the Terraform modules and the script, and returns their places. */
+  /** Writes the zips, the Terraform modules and the script, and returns their paths. */
   writePackages: () => Promise<Readonly<{ folder: string; modules: string; script: string }>>;
 }>;
 
@@ -44,7 +44,7 @@ export type Removal = Readonly<{
   database: string | undefined;
   /** The deleted resources that hold no data, such as "function ledger". */
   others: readonly string[];
-  /** Every other resource that stays in the project, with the reason. `KEPT` has the wording. */
+  /** Every other resource that stays in the project, with the reason. The texts are in `KEPT`. */
   kept: readonly string[];
   /** Call this only after the user has typed the project ID. It can be repeated after an interruption. */
   apply(): Promise<void>;

@@ -3,7 +3,7 @@ import { ask } from './ask.ts';
 import type { Deployer, Removal, Target } from './deployer.ts';
 import { print } from './tool.ts';
 
-/** The lines of `Removal.kept` that both routes use. */
+/** The descriptions for `Removal.kept` that Terraform and gcloud deployments share. */
 export const KEPT = {
   apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
   app: 'the App Engine app, which cannot be deleted, with its default service, account, buckets and database',

@@ -26,7 +26,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   google_cloud_tasks_queue: {
     api: 'cloudtasks',
     path: (queue) => `locations/${planned(queue, 'location')}/queues/${nameOf(queue)}`,
-    // A queue has no labels. Ours differ from Google's default of 100 attempts.
+    // Queues have no labels, so this toolkit's queues are recognized by their attempt limit, which differs from
+    // Google's default of 100.
     isLeftover: ({ retryConfig }, { change }) =>
       (change.after?.['retry_config'] as { max_attempts: number }[] | undefined)?.[0]?.max_attempts ===
       retryConfig?.maxAttempts,
@@ -39,8 +40,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
 };
 
 /**
- * Returns the leftovers of an earlier deployment that the plan would create again. Throws if it would create anything
- * else that exists, which is how a lost state shows. `state` names the state for that message.
+ * Returns the resources that an earlier deployment left behind and that the plan would create again. Throws if the plan
+ * would create any other existing resource, which indicates a lost state. `state` names the state in that error.
  */
 export async function findLeftovers(
   google: GoogleProject,

@@ -19,9 +19,9 @@ export type Inventory = Readonly<{
   functions: readonly CloudFunction[];
   /** Desk's worker and the user's own functions. */
   otherFunctions: readonly CloudFunction[];
-  /** By ID. `topic` is an ID too. */
+  /** Keyed by subscription ID. `topic` is also an ID. */
   subscriptions: ReadonlyMap<string, Subscription>;
-  /** By ID. */
+  /** Keyed by topic ID. */
   topics: ReadonlyMap<string, Resource>;
 }>;
 
@@ -94,7 +94,7 @@ const returnsOf = (variables: Readonly<Record<string, string>>) => ({
   debounces: 'DEBOUNCE_KEY' in variables,
 });
 
-/** A shared setting has the wanted value unless a deployed function has another one. */
+/** Each shared setting takes its value from `wanted`, unless a deployed function has a different value. */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
   wanted: Layout,
@@ -128,7 +128,10 @@ export function deployedLayout(
   };
 }
 
-/** Also names queues other than `delay`, because the new republisher would reject their tasks. */
+/**
+ * Describes a function's republisher. Queues other than `delay` are included, because the new republisher would reject
+ * their tasks.
+ */
 function republisherOf(each: CloudFunction): string | undefined {
   const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(each);
   if (queues === undefined) return undefined;
@@ -137,7 +140,7 @@ function republisherOf(each: CloudFunction): string | undefined {
   return ids.join() === 'delay' ? place : `${place}, queues ${ids.join(', ')}`;
 }
 
-/** By the part of the address before the @. */
+/** Keyed by the part of the email address before the @. */
 export type Accounts = ReadonlyMap<string, Readonly<{ email: string; title: string }>>;
 
 export async function listAccounts(project: GcloudProject): Promise<Accounts> {

@@ -17,7 +17,10 @@ export type Names = Readonly<{
   hasRepublisher: boolean;
 }>;
 
-/** Accounts outlive a part that is removed from the file, so their display names reveal it. */
+/**
+ * Also finds components that were removed from the config file, because their service accounts remain and their display
+ * names identify them.
+ */
 export function namesOf(config: Config, accounts: Accounts): Names {
   const retired = [...accounts].flatMap(([id, { title }]) => {
     const name = id.replace(/-run$/, '');
@@ -52,7 +55,7 @@ export function namesOf(config: Config, accounts: Accounts): Names {
   };
 }
 
-/** The topics that the file names. `used` are those that the script creates. */
+/** Returns the topics in the config file. `used` lists the topics that the script creates. */
 export function topicsOf(config: Config): Readonly<Record<'used' | 'existing', readonly string[]>> {
   const existing = Object.keys(config.topics).filter((name) => config.topics[name]?.existing);
   const used = new Set(deriveTopology(config).functions.flatMap(({ from, targets }) => [from, ...targets]));

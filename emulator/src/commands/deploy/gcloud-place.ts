@@ -57,7 +57,7 @@ function readPlace(file: string): Place {
     const { project, region } = JSON.parse(text) as Partial<Record<keyof Place, unknown>>;
     if (typeof project === 'string' && typeof region === 'string') return { project, region };
   } catch {
-    // Reported below.
+    // The error below also covers invalid JSON.
   }
   throw new Error(`${shortPath(file)} must be JSON with a project and a region. Restore it, or delete it.`);
 }

@@ -41,7 +41,8 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
   const functions = findFunctions(config, inventory, names);
   const subscriptions = names.subscriptions.filter((name) => inventory.subscriptions.has(name));
   const ownTopics = names.topics.filter((name) => inventory.topics.has(name));
-  // The file's topics, the database and the build account prove no deployment: Terraform may have created them.
+  // The file's topics, the database and the build account do not prove a gcloud deployment, because Terraform may have
+  // created them.
   const hasAccounts = names.accounts.some(
     (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasPlace(config)),
   );
@@ -67,7 +68,7 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
 
   const apply = async (): Promise<void> => {
     const packages = await writePackages();
-    // The script would delete any other service, even one with versions that are not ours.
+    // Passes `default`, because the script would delete any other service, even if it has the user's own versions.
     const options = {
       ...config,
       desk: names.hasDesk,
@@ -241,7 +242,7 @@ async function findApp(project: GcloudProject, { republisher: { service } }: Con
   };
 }
 
-/** The script removes only the grants that today's file needs. */
+/** Removes all remaining grants, because the script removes only those that the current config file needs. */
 async function removeProjectGrants(project: GcloudProject, names: Names): Promise<void> {
   // A domain-scoped project, example.com:shop, is written shop.example.com in addresses.
   const domain = `${project.id.split(':').toReversed().join('.')}.iam.gserviceaccount.com`;

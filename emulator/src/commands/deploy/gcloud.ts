@@ -130,7 +130,7 @@ const locationsOf =
   async (api) =>
     (await project.rows(api, 'locationId', ...LOCATION_COMMANDS[api])).flat();
 
-/** The function goes last, so that an interrupted run still finds it and can be repeated. */
+/** Deletes the function last, so that a rerun after an interruption still finds it. */
 async function deleteFunction(
   project: GcloudProject,
   each: CloudFunction,

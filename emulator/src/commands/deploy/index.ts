@@ -92,7 +92,7 @@ function checkPlan(file: string, retire: readonly string[]): number {
   try {
     plan = JSON.parse(text) as Plan | null;
   } catch {
-    // Reported below, like any other file that is not a plan.
+    // The check below reports invalid JSON like any other file that is not a plan.
   }
   // Without a plan file, `terraform show -json` prints the state, which has no changes and would always pass.
   if (plan?.planned_values === undefined) {

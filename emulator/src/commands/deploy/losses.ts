@@ -16,7 +16,7 @@ export type Layout = Readonly<{
   region: string;
   database: string;
   prefix: string;
-  /** Where delayed tasks are sent, or null if nothing delays. */
+  /** Where delayed tasks are sent, or null if the deployment has no delayed messages. */
   republisher: string | null;
   functions: Readonly<Record<string, FunctionLayout>>;
   subscribers: Config['subscribers'];
@@ -25,7 +25,7 @@ export type Layout = Readonly<{
 export type Loss = Readonly<{
   /** The name that `--retire` takes to accept this loss. Absent if the loss cannot be accepted. */
   name?: string;
-  /** A removed function or subscriber whose name accepts this loss too. */
+  /** The name of a removed function or subscriber. Retiring that name also accepts this loss. */
   follows?: string;
   problem: string;
   remedy: string;

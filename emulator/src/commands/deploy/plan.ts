@@ -1,4 +1,4 @@
-/** Reads the output of `terraform show -json`: its losses, and a summary for people. */
+/** Finds the losses in the output of `terraform show -json`, and summarizes the plan. */
 import { compareLayouts, type Layout, type Loss } from './losses.ts';
 
 type Attributes = Readonly<Record<string, unknown>> | null;
@@ -21,7 +21,7 @@ export type Plan = Readonly<{
   errored?: boolean;
 }>;
 
-/** What is lost with each type of resource. */
+/** The consequence of deleting each type of resource. */
 const HOLDS: Readonly<Record<string, string>> = {
   google_cloud_tasks_queue: 'its tasks are delayed messages',
   google_pubsub_subscription: 'it holds unacknowledged messages',
@@ -32,7 +32,10 @@ const HOLDS: Readonly<Record<string, string>> = {
   google_service_account: 'programs and tasks that use it are rejected',
 };
 
-/** A lost wake-up only costs time, and no message depends on the accounts that build and sweep. */
+/**
+ * Resources that are safe to delete: a lost wake-up only causes a delay, and no message depends on the build and sweep
+ * accounts.
+ */
 const HARMLESS = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
 
 /** The changes that delete or replace a resource that messages depend on. */
@@ -150,7 +153,7 @@ const verbOf = ({ change }: ResourceChange): string | undefined => VERBS[change.
 export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
   (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
 
-/** Returns words such as "topic orders", or the group of a resource that is only counted. */
+/** Returns a label such as "topic orders", or the group name of a resource that is only counted. */
 export function describe(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
   // Terraform cannot delete an app, and only drops it from the state.
   const isForgotten = resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';

@@ -61,8 +61,8 @@ function neededServices(config: Target['config']): readonly Service[] {
 }
 
 /**
- * Throws if the region lacks a service. A new project has its APIs disabled and cannot list their locations, so the
- * lists above decide. If the API is enabled, Google can overrule them, which admits regions that opened later.
+ * Throws if the region lacks a service. A new project cannot list locations because its APIs are disabled, so the
+ * built-in lists are used. If an API is enabled, its live list can also admit a newer region.
  */
 export async function checkRegion(
   config: Target['config'],

@@ -15,14 +15,14 @@ import { locateState, type StateResource, valuesOf } from './terraform-state.ts'
 import { print } from './tool.ts';
 
 /**
- * Terraform forgets these types. `apply` deletes the database and the App Engine service itself, because the provider
- * rejects a database that its state marks as protected. Field settings go with their database, or stay so that its
- * records still expire.
+ * Terraform only drops these types from its state. `apply` deletes the database and the App Engine service itself,
+ * because the provider rejects a database that its state marks as protected. Field settings are deleted with their
+ * database, or kept so that its records still expire.
  */
 const FORGOTTEN =
   /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
 
-/** A grant with a condition is a binding of our own. The user may have granted one without a condition too. */
+/** A conditional grant belongs to this toolkit. An unconditional grant may also have been made by the user. */
 const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
   String(member).endsWith('@appspot.gserviceaccount.com') && ((condition ?? []) as unknown[]).length === 0;
 

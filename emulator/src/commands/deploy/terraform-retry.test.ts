@@ -1,4 +1,4 @@
-/** deploy-terraform-lifecycle.check.ts meets the real rate limit. These tests cover when the retries stop. */
+/** These tests cover when retries stop. deploy-terraform-lifecycle.check.ts exercises the real rate limit. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Plan } from './plan.ts';
@@ -29,22 +29,22 @@ async function run(changes: readonly NonNullable<Plan['resource_changes']>[], er
   return applies;
 }
 
-test('repeats an apply that exceeded a rate limit', async () => {
+test('applyWithinQuotas repeats an apply that exceeded a rate limit', async () => {
   assert.equal(await run([accounts(15), accounts(10), accounts(5)]), 3);
 });
 
-test('stops if an apply makes no progress', async () => {
+test('applyWithinQuotas stops if an apply makes no progress', async () => {
   await assert.rejects(run([accounts(15), accounts(10), accounts(10)]), ApplyError);
 });
 
-test('stops at any other error', async () => {
+test('applyWithinQuotas stops at an error that is not a rate limit', async () => {
   await assert.rejects(
     run([accounts(15), accounts(10)], [RATE_LIMIT, 'Error: Error 403: denied']),
     ApplyError,
   );
 });
 
-test('stops if the new plan removes a subscription that the user did not see', async () => {
+test('applyWithinQuotas stops if the new plan has a removal that the user did not confirm', async () => {
   const removal = change('google_pubsub_subscription', 'billing', 'delete');
   await assert.rejects(run([accounts(15), [removal]]), ApplyError);
   assert.equal(await run([[...accounts(15), removal], [removal]]), 2);

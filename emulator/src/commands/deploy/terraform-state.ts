@@ -12,7 +12,7 @@ export type StateLocation = Readonly<{
   /** The local state file. With a backend, it is only a leftover. */
   file: string;
   backendFile: string;
-  /** A few words for messages. */
+  /** Describes the state's location in messages to the user. */
   name: string;
 }>;
 

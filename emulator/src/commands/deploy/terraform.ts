@@ -62,7 +62,8 @@ async function propose(target: Target): Promise<Proposal> {
   };
   let plan = await runPlan();
 
-  // A forbidden change, such as a new project, causes conflicts too. Its own explanation is the useful one.
+  // Skips the conflict checks after a forbidden change, such as a new project, because that change's own error is more
+  // useful.
   if (google !== undefined && findLosses(plan).every(({ name }) => name !== undefined)) {
     const imports = await findLeftovers(google, plan, root.state.name);
     await checkAppEngine(google, config, plan);

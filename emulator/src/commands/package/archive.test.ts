@@ -5,7 +5,7 @@ import { archive } from './archive.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test('the order in which files are given does not matter, and what is in them does', () => {
+test("archive output depends on the files' contents but not on their order", () => {
   const one = archive(
     new Map([
       ['a/b.js', bytes('b')],
@@ -32,7 +32,7 @@ test('the order in which files are given does not matter, and what is in them do
   assert.deepEqual(unzipSync(one)['a/b.js'], bytes('b'));
 });
 
-test('every entry has the same time and may be read by every account, whatever the zone', () => {
+test('archive gives every entry a fixed time and a world-readable mode in any time zone', () => {
   const before = process.env['TZ'];
   const made = ['UTC', 'Pacific/Auckland', 'America/Caracas'].map((zone) => {
     process.env['TZ'] = zone;

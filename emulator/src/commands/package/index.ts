@@ -26,7 +26,7 @@ export type Deployment = Readonly<{
   script: string;
 }>;
 
-/** Writes nothing if a saga module does not compile or a file of the user's is in the way. */
+/** Writes nothing if a saga module does not compile or if a user's file would be overwritten. */
 export async function writeDeployment(options: DeploymentOptions): Promise<Deployment> {
   const { out, sagas = {}, postgres = false, mongodb = false } = options;
   if (statSync(out, { throwIfNoEntry: false })?.isDirectory() === false)

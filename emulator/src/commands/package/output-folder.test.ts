@@ -15,7 +15,7 @@ function scratch(t: TestContext): string {
   return folder;
 }
 
-test('a later run replaces and deletes its own files, and keeps all others', (t) => {
+test("updateFolder replaces and deletes its generated files, and keeps the user's files", (t) => {
   const out = join(scratch(t), 'new/infra');
   updateFolder(out, filesOf({ 'a/one': '1', 'a/old': 'x', 'a/edited': 'x', 'b/c/old': 'x', 'run.sh': '' }));
   writeFileSync(join(out, 'a/edited'), 'mine');
@@ -29,7 +29,7 @@ test('a later run replaces and deletes its own files, and keeps all others', (t)
   assert.equal(statSync(join(out, 'run.sh')).mode & 0o777, 0o755);
 });
 
-test('nothing changes if an edited file, a foreign file or a folder is in the way', (t) => {
+test("updateFolder changes nothing if it would overwrite an edited file, a user's file or a folder", (t) => {
   const out = scratch(t);
   updateFolder(out, filesOf({ own: '1', edited: '1' }));
   for (const name of ['edited', 'foreign', 'deploy']) writeFileSync(join(out, name), 'mine');
@@ -50,7 +50,7 @@ test('nothing changes if an edited file, a foreign file or a folder is in the wa
   assert.deepEqual(readFolder(out), before);
 });
 
-test('without a readable record, only identical files are taken over', (t) => {
+test('with a damaged record, updateFolder accepts only existing files that are identical', (t) => {
   const out = scratch(t);
   updateFolder(out, filesOf({ a: '1' }));
   writeFileSync(join(out, '.pubsub-guarantees-files.json'), '<<<<<<<');

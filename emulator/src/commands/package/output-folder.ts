@@ -19,7 +19,7 @@ import { encodeJson, type Files, sha256Of } from './files.ts';
 const RECORD = '.pubsub-guarantees-files.json';
 const MAX_LISTED = 10;
 
-/** `out` is absolute. Throws before it changes anything if a file of the user's is in the way. */
+/** `out` is absolute. Throws before it changes anything if a user's file would be overwritten. */
 export function updateFolder(out: string, files: Files): void {
   const recorded = readRecord(out);
   const hashes = new Map([...files].map(([path, content]) => [path, sha256Of(content)]));

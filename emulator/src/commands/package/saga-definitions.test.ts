@@ -27,7 +27,7 @@ async function project(t: TestContext, text: string): Promise<string> {
   return join(folder, 'sagas.ts');
 }
 
-test('definitions of another project are packed whole, with the library, and the same wherever they stand', async (t) => {
+test("packDefinitions builds a self-contained bundle that does not depend on the project's path", async (t) => {
   const text = `${SAGAS}export default [trip];\n`;
   const [here, there] = [await project(t, text), await project(t, text)];
   const packed = await packDefinitions(here);
@@ -45,7 +45,7 @@ test('definitions of another project are packed whole, with the library, and the
   );
 });
 
-test('a file without a default export, and one that is not there, are refused', async (t) => {
+test('packDefinitions rejects a missing file and a file without a default export', async (t) => {
   const file = await project(t, SAGAS);
   await assert.rejects(
     packDefinitions(file),

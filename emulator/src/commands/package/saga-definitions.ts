@@ -1,8 +1,9 @@
 /**
- * Bundles a user's sagas into one file for the function `saga`. The file contains the packages that the definitions
+ * Bundles a user's sagas into one file for the `saga` function. The file contains the packages that the definitions
  * import, including the library, because the function's own copy is inside its bundle.
  *
- * The same sources give the same bytes wherever they are: without whitespace there are no comments with paths.
+ * The output does not depend on the sources' location, because minifying whitespace also removes esbuild's path
+ * comments.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -31,7 +32,7 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
     bundle: true,
     format: 'esm',
     platform: 'node',
-    // The oldest runtime that is deployed to.
+    // The oldest runtime that deployments use.
     target: 'node22',
     banner: { js: REQUIRE },
     minifyWhitespace: true,
