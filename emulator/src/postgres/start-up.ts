@@ -10,7 +10,7 @@ const PROTOCOL_3 = 196_608;
 const TERMINATE = Buffer.from([0x58, 0, 0, 0, 4]);
 const LIMIT_MS = 10_000;
 
-/** False as well where it asks for a password. Never rejects. */
+/** Never rejects. Returns false if the server asks for a password. */
 export function takesQueries({ host, port, user, database }: PostgresAddress): Promise<boolean> {
   const parameters = Buffer.from(`user\0${user}\0database\0${database}\0\0`);
   const header = Buffer.alloc(8);
@@ -37,7 +37,10 @@ export function takesQueries({ host, port, user, database }: PostgresAddress): P
   });
 }
 
-/** Of whole messages: a byte for the type, and four for the length, which counts itself. */
+/**
+ * Returns the type letters of the complete messages. A message starts with one type byte and a four-byte length that
+ * includes itself.
+ */
 function typesIn(bytes: Buffer): string {
   let types = '';
   for (let at = 0; at + 5 <= bytes.length; ) {

@@ -1,4 +1,4 @@
-/** The limits of ack deadlines that a call or a stream names: google/pubsub/v1/pubsub.proto. */
+/** Validates the ack deadline of a call or a stream against the limits in google/pubsub/v1/pubsub.proto. */
 import { invalidArgument } from '../edge/status.ts';
 
 const MAX_SECONDS = 600;

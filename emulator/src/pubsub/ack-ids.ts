@@ -1,14 +1,14 @@
 /**
- * Ack IDs: one for each delivery. A well-formed ID of a delivery that is over (or of an earlier run of the
- * server) is stale and ignored, as on an ordinary subscription of the service; anything else is malformed.
- * An exactly-once subscription names either kind in its answer instead.
+ * Generates and validates ack IDs, one per delivery. A well-formed ID from a finished delivery or an earlier server run
+ * is stale and is ignored, as on a normal subscription of the real service. An exactly-once subscription instead lists
+ * both stale and malformed IDs in its response.
  */
 import { invalidArgument } from '../edge/status.ts';
 
-/** Run of the server, subscription, delivery: each in base 36. */
+/** An ack ID consists of the server run, the subscription number and the delivery number, each in base 36. */
 const FORM = /^[0-9a-z]{6,16}-[0-9a-z]{1,11}-[0-9a-z]{1,11}$/;
 
-/** The service's limit on a request to acknowledge or to move deadlines. */
+/** The service's size limit for an Acknowledge or ModifyAckDeadline request. */
 const MAX_IDS_BYTES = 524_288;
 
 export function ackIds(run: string, subscription: number): () => string {
@@ -18,8 +18,8 @@ export function ackIds(run: string, subscription: number): () => string {
 }
 
 /**
- * Throws INVALID_ARGUMENT for none, for too many in one request, and for a malformed one, which it names; the last
- * not on an exactly-once subscription, where the rest of the request is carried out.
+ * Throws INVALID_ARGUMENT if the list is empty, is too large or contains a malformed ID. On an exactly-once
+ * subscription, a malformed ID does not throw here, so that the rest of the request is applied.
  */
 export function assertAckIds(ids: readonly string[], exactlyOnce: boolean): void {
   if (ids.length === 0) throw invalidArgument('No ack ids specified.');

@@ -8,7 +8,7 @@ import { manualClock } from '../manual-clock.ts';
 
 const room = { messages: 3, bytes: Infinity, oversize: true, oneOfAKey: false, turn: 100 };
 
-test('alarms go off at their times and in order, moved and removed ones as they stand', () => {
+test('alarms fire in order at their latest set times, and removed alarms do not fire', () => {
   fc.assert(
     fc.property(
       fc.array(
@@ -58,7 +58,7 @@ test('alarms go off at their times and in order, moved and removed ones as they 
   );
 });
 
-test('an alarm that another one of the same time removed does not go off', () => {
+test('an alarm does not fire if another alarm that is due at the same time removes it', () => {
   const clock = manualClock(0);
   const fired: string[] = [];
   const deadlines = createDeadlines(clock, () => fired.push('after'));
@@ -73,7 +73,7 @@ test('an alarm that another one of the same time removed does not go off', () =>
   assert.deepEqual(fired, ['first', 'after']);
 });
 
-test('a queue gives back what was put in, from either end', () => {
+test('linkedQueue returns items in order after push and pushFront', () => {
   const queue = linkedQueue<number>();
   queue.push(2);
   queue.pushFront(1);
@@ -85,7 +85,7 @@ test('a queue gives back what was put in, from either end', () => {
   assert.deepEqual([queue.shift(), queue.shift(), queue.size()], [4, 5, 0]);
 });
 
-test('whatever is taken, done, or put back: no message is lost, and no key is ever out of order', () => {
+test('the backlog loses no message and keeps key order under random take, done and putBack calls', () => {
   const step = fc.record({
     act: fc.constantFrom('add' as const, 'take' as const, 'done' as const, 'back' as const, 'wait' as const),
     key: fc.constantFrom('', 'a', 'b'),
@@ -120,7 +120,7 @@ test('whatever is taken, done, or put back: no message is lost, and no key is ev
             serials.toSorted((x, y) => x - y),
           );
           const finished = [...done].filter((entry) => entry.message.orderingKey === key).length;
-          // Nothing of the key that is not done yet comes before the first of a run.
+          // A run must start with the earliest unfinished message of its key.
           const [first] = serials;
           if (first !== undefined) {
             assert.equal(order.get(key)?.indexOf(first), finished - skipped(key, first));
@@ -132,7 +132,7 @@ test('whatever is taken, done, or put back: no message is lost, and no key is ev
         ['a', []],
         ['b', []],
       ]);
-      /** Later ones of a key may be done before an earlier one that was put back. */
+      /** Counts later messages of the key that finished before this message, which happens if it was put back. */
       const skipped = (key: string, serial: number): number =>
         [...done].filter((entry) => entry.message.orderingKey === key && entry.serial > serial).length;
       for (const { act, key, pick } of steps) {

@@ -1,42 +1,41 @@
 /**
- * The messages of one subscription that wait for delivery, and the rule of ordering keys:
+ * The messages of one subscription that are waiting for delivery, with the rules for ordering keys:
  *
- * - Messages of one key form a line. A line is delivered in runs, each to one consumer, and the next run starts
- *   when nothing of the last one is outstanding. So nothing is delivered while an earlier message of its key is
- *   outstanding, except behind it in the same run.
- * - A message of a line that comes back takes all later outstanding ones of its run back with it, so that the
- *   line is whole and in order again. Their deliveries must be revoked by the caller.
- * - A line waits as long as its first message has to back off.
+ * - The messages of one ordering key form a line. A line is delivered in batches called runs, each to one consumer.
+ *   The next run starts when no message of the previous run is outstanding.
+ * - If a message is put back, all later outstanding messages of its run are put back too, which restores the order.
+ *   The caller must revoke their deliveries.
+ * - A line is not delivered while its first message is backing off.
  *
- * A message without a key stands in the same queue on its own; one that comes back goes to the end.
+ * A message without an ordering key is queued individually. If it is put back, it goes to the end of the queue.
  */
 import { alarm, type Alarm, type Deadlines } from './deadlines.ts';
 import { linkedQueue, type LinkedQueue } from './linked-queue.ts';
 import type { Stored } from './stored.ts';
 import type { PubsubMessage } from './wire.ts';
 
-/** One message on its way through one subscription. */
+/** The delivery state of one message in one subscription. */
 export type Entry = {
   readonly message: PubsubMessage;
   readonly publishTimeMs: number;
   readonly bytes: number;
-  /** Position in the order of publishing. */
+  /** The message's position in publish order. */
   readonly serial: number;
   readonly line: Line | undefined;
-  /** Nacks and expired deadlines so far, for the backoff. */
+  /** The number of nacks and expired deadlines so far, used for the backoff. */
   failures: number;
-  /** The same, counted only while there is a dead-letter policy. */
+  /** Like `failures`, but counted only while the subscription has a dead-letter policy. */
   countedFailures: number;
-  /** Made at the first backoff: most messages never have one. */
+  /** Created on the first backoff, because most messages never need it. */
   backoff: Backoff | undefined;
-  /** A second copy of a message that was handed over: it is never put back. */
+  /** Marks an injected duplicate of a delivered message. A duplicate is never put back. */
   readonly isCopy?: true;
 };
 
-/** A saved message with what is known of its earlier deliveries. */
+/** A saved unacknowledged message with its failure counts. */
 export type Unacked = Readonly<{ stored: Stored } & Pick<Entry, 'failures' | 'countedFailures'>>;
 
-/** An alarm, and among which it is set. */
+/** A backoff alarm and the `Deadlines` in which it is set. */
 type Backoff = { readonly alarm: Alarm; setIn: Deadlines | undefined };
 
 type Line = {
@@ -47,34 +46,39 @@ type Line = {
   readonly backoff: Backoff;
 };
 
-/** What a consumer can take now. */
+/** How much a consumer can accept right now. */
 export type Room = Readonly<{
   messages: number;
   bytes: number;
-  /** Whether a first message may be larger than `bytes`: a consumer that holds nothing must not wait for ever. */
+  /**
+   * Whether the first message may exceed `bytes`. Otherwise an idle consumer could wait forever for a large message.
+   */
   oversize: boolean;
-  /** At most one message of a key at a time. */
+  /** Take at most one message per ordering key at a time. */
   oneOfAKey: boolean;
-  /** After this many it is the next consumer's turn; a run of one key is not cut by it. */
+  /**
+   * The number of messages after which the next consumer gets its turn. This limit does not split a run of one ordering
+   * key.
+   */
   turn: number;
 }>;
 
-/** When a message may be delivered again: a time, and the alarms of the clock that it is of. */
+/** The time at which a message may be redelivered, and the `Deadlines` whose clock that time refers to. */
 export type Until = Readonly<{ at: number; among: Deadlines }>;
 
 export type Backlog = Readonly<{
   add(stored: Stored): Entry;
   hasReady(): boolean;
-  /** Takes what fits, in order; `isStale` messages are dropped on the way. */
+  /** Takes as many messages as fit, in order. Messages for which `isStale` returns true are dropped. */
   take(room: Room, isStale: (entry: Entry) => boolean): Entry[];
-  /** The message is acknowledged or has moved elsewhere. */
+  /** Marks the message as finished, because it was acknowledged or forwarded. */
   done(entry: Entry): void;
   /**
-   * The message waits again, until the alarm that is set `among` them is due, or not at all when there is none. Returns
-   * the later ones of its key that came back with it.
+   * Returns the message to the backlog. It becomes deliverable at `until`, or immediately without it. Returns the later
+   * messages of its ordering key that were put back with it.
    */
   putBack(entry: Entry, until?: Until): readonly Entry[];
-  /** Everything that waits, whether ready, behind its key or backing off. */
+  /** Counts all waiting messages, whether they are ready, blocked by their ordering key or backing off. */
   size(): number;
 }>;
 
@@ -98,7 +102,7 @@ export function createBacklog(ordered: boolean): Backlog {
     lines.set(key, line);
     return line;
   };
-  /** Queues the line if it may be delivered, forgets it if nothing is left of it. */
+  /** Queues the line if it can be delivered, or deletes it if it is empty. */
   const settle = (line: Line): void => {
     if (line.outstanding.size > 0 || line.queued || line.backoff.alarm.index >= 0) return;
     if (line.waiting.size() === 0) {
@@ -109,7 +113,7 @@ export function createBacklog(ordered: boolean): Backlog {
     }
   };
   const set = (backoff: Backoff, { at, among }: Until): void => {
-    // A line may be put back again while it backs off, by another clock than before.
+    // The line may already be backing off on a different clock, so remove the old alarm first.
     backoff.setIn?.remove(backoff.alarm);
     backoff.setIn = among;
     among.set(backoff.alarm, at);

@@ -1,5 +1,5 @@
 /**
- * Messages whose attempts are used up, and the form in which they go to a dead-letter topic:
+ * Forwards messages that have used up their delivery attempts to a dead-letter topic:
  * https://cloud.google.com/pubsub/docs/handling-failures
  */
 import type { Entry } from './backlog.ts';
@@ -8,7 +8,10 @@ import type { PubsubMessage, Subscription } from './wire.ts';
 
 const SOURCE = 'CloudPubSubDeadLetterSource';
 
-/** Publishes a message to the dead-letter topic; false when that topic does not exist, or it is a second copy. */
+/**
+ * Returns a function that publishes a message to the dead-letter topic. That function returns false if the topic does
+ * not exist or the message is an injected duplicate.
+ */
 export function toDeadLetters(
   config: () => Subscription,
   topics: Readonly<{ has(name: string): boolean }>,
@@ -28,7 +31,10 @@ export function toDeadLetters(
   };
 }
 
-/** The message with what names its origin. Limits are not applied again: a dead letter must always fit. */
+/**
+ * Adds the attributes that identify the message's source. Size limits are not checked again, because forwarding must
+ * always succeed.
+ */
 function deadLetter({ message, countedFailures, publishTimeMs }: Entry, subscription: string): PubsubMessage {
   return {
     ...message,
@@ -37,7 +43,7 @@ function deadLetter({ message, countedFailures, publishTimeMs }: Entry, subscrip
       [`${SOURCE}DeliveryCount`]: String(countedFailures),
       [`${SOURCE}Subscription`]: idOf(subscription),
       [`${SOURCE}SubscriptionProject`]: projectOf(subscription),
-      // The service writes the offset out here: 2022-08-12T15:56:29.732+00:00.
+      // The service writes an explicit offset instead of Z: 2022-08-12T15:56:29.732+00:00.
       [`${SOURCE}TopicPublishTime`]: new Date(publishTimeMs).toISOString().replace('Z', '+00:00'),
     },
   };

@@ -1,17 +1,19 @@
 /**
- * Many times at which something is due, kept by one timer of the clock: ack deadlines and backoffs.
+ * Schedules many alarms, such as ack deadlines and backoffs, on a single clock timer.
  *
- * Setting, moving and removing an alarm costs the logarithm of their number, and a removed alarm leaves
- * nothing behind, so that memory does not grow with every message that is acknowledged in time.
+ * Setting, moving or removing an alarm costs O(log n). A removed alarm is fully deleted, so memory does not grow with
+ * the number of messages that are acknowledged in time.
  */
 import type { Cancel, Clock } from '../clock.ts';
 
 export type Alarm = {
-  /** Milliseconds since the epoch; meaningful while the alarm is set. */
+  /** The due time in milliseconds since the epoch. Only valid while the alarm is set. */
   at: number;
-  /** Place in the heap, -1 while it is not set, -2 while it is taken out to be called. */
+  /**
+   * The index in the heap. It is -1 if the alarm is not set, and -2 if it has been removed from the heap to be fired.
+   */
   index: number;
-  /** Of two alarms for one time the one that was set first goes first. */
+  /** Breaks ties: if two alarms have the same time, the alarm that was set first fires first. */
   serial: number;
   readonly due: () => void;
 };
@@ -22,16 +24,16 @@ const TAKEN = -2;
 export const alarm = (due: () => void): Alarm => ({ at: 0, index: UNSET, serial: 0, due });
 
 export type Deadlines = Readonly<{
-  /** Sets the alarm, or moves it when it is set already. */
+  /** Sets the alarm, or reschedules it if it is already set. */
   set(item: Alarm, at: number): void;
   remove(item: Alarm): void;
-  /** How many are set. */
+  /** Returns the number of alarms that are set. */
   size(): number;
-  /** Forgets all alarms and stops the timer. */
+  /** Removes all alarms and stops the timer. */
   close(): void;
 }>;
 
-/** `afterDue` is called once after each run of alarms that were due together. */
+/** `afterDue` is called once after each batch of alarms fires. */
 export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
   const heap: Alarm[] = [];
   let armed: { at: number; cancel: Cancel } | undefined;
@@ -79,7 +81,7 @@ export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
       up(last, index);
       down(last, last.index);
     }
-    // A timer that has become too early is left to find nothing due: moving it at every ack would cost more.
+    // If other alarms remain, the timer is left to fire early. That is cheaper than rescheduling it on every ack.
     if (heap.length === 0) disarm();
   };
   const disarm = (): void => {
@@ -95,7 +97,7 @@ export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
   };
   const fire = (): void => {
     armed = undefined;
-    // One reading of the time, so that an alarm that sets itself again cannot keep the loop going.
+    // Read the time only once, so that an alarm that reschedules itself cannot keep the loop running.
     const now = clock.now();
     const due: Alarm[] = [];
     for (let first = heap[0]; first !== undefined && first.at <= now; first = heap[0]) {
@@ -104,7 +106,7 @@ export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
       due.push(first);
     }
     for (const item of due) {
-      // An earlier alarm of the same run may have removed this one or set it anew: then it is no longer due.
+      // An earlier alarm in this batch may have removed or rescheduled this alarm.
       if (item.index !== TAKEN || closed) continue;
       item.index = UNSET;
       item.due();

@@ -8,7 +8,7 @@ import type { Subscription } from './wire.ts';
 
 const ROOM: Room = { messages: 1, bytes: Infinity, oversize: true, oneOfAKey: false, turn: 1 };
 
-test('goes on delivering after a consumer has thrown', () => {
+test("delivery continues after a consumer's deliver callback throws", () => {
   const clock = manualClock();
   const config = {
     pushConfig: null,

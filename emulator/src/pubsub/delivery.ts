@@ -1,10 +1,10 @@
 /**
- * Delivery of one subscription: hands waiting messages to its consumers, keeps a lease on each until it is
- * acknowledged, and puts it back when it is nacked or its ack deadline passes.
+ * Delivers the messages of one subscription to its consumers. A delivered message is leased until it is acknowledged.
+ * It returns to the backlog if it is nacked or its ack deadline passes.
  *
- * Every delivery has its own ack ID. What is put back waits for its backoff, and goes to the dead-letter topic
- * when its attempts are used up and that topic exists; otherwise it stays. Nothing is kept of what is done, unless
- * the subscription retains it for a seek.
+ * Every delivery has its own ack ID. A returned message waits for its backoff. If its attempts are used up, it goes to
+ * the dead-letter topic, or stays if that topic does not exist. Finished messages are discarded unless the subscription
+ * retains them for a seek.
  */
 import type { Clock } from '../clock.ts';
 import { forEach, type Steps } from '../steps.ts';
@@ -21,45 +21,58 @@ import { retained, type Stored } from './stored.ts';
 import type { Subscription } from './wire.ts';
 
 export type Delivery = Readonly<{
-  /** The message has been published. No consumer that is there already gets it before `admit`. */
+  /** Adds a published message. Consumers that have already joined do not get it until `admit` is called. */
   enqueue(stored: Stored): void;
-  /** What was enqueued can be delivered, and is. */
+  /** Makes the enqueued messages available and dispatches them. */
   admit(): void;
-  /** Delivers what can be delivered. Called after everything that may have made room or messages. */
+  /**
+   * Delivers all messages that can be delivered now. Call it whenever messages or consumer capacity may have become
+   * available.
+   */
   dispatch(): void;
   join(consumer: Consumer): void;
   leave(consumer: Consumer): void;
-  /** Returns the IDs that are not those of a valid lease; the others are acknowledged. */
+  /** Acknowledges the IDs that have a valid lease and returns the remaining IDs. */
   acknowledge(ackIds: readonly string[]): readonly string[];
-  /** Those of the IDs before which a message of their ordering key is outstanding that is not among them. */
+  /**
+   * Returns the IDs that would be acknowledged out of order, because an earlier message with the same ordering key is
+   * outstanding and not in the list.
+   */
   unordered(ackIds: readonly string[]): readonly string[];
   /**
-   * The seconds for each ID, 0 being a nack. What they do does not depend on their order, and a nack that takes later
-   * messages of its key back does not make their IDs invalid. Returns the IDs that are not those of a valid lease.
+   * Sets each ID's ack deadline in seconds, where 0 is a nack. Returns the IDs without a valid lease. The order of the
+   * IDs does not matter: a nack that revokes later messages of its ordering key does not invalidate their IDs in the
+   * same call.
    */
   modifyAckDeadlines(seconds: ReadonlyMap<string, number>): readonly string[];
   /** Takes the messages back as if they had never been delivered. */
   takeBack(leases: readonly Lease[]): void;
-  /** Everything that waits or is outstanding, within its retention. */
+  /** Returns all waiting and outstanding messages that are still within the retention period. */
   unacked(): readonly Entry[];
-  /** The same for a person who looks at it, at most `limit`, in the order of publishing. Changes nothing. */
+  /** Describes up to `limit` unacknowledged messages for inspection, in publish order. Has no side effects. */
   look(limit: number): readonly Waiting[];
-  /** What is retained of what was acknowledged. */
+  /** Returns the retained acknowledged messages. */
   acked(): readonly Stored[];
-  /** Begins anew with these messages, all leases revoked; `acked` are retained if the subscription retains any. */
+  /**
+   * Revokes all leases and replaces the backlog with `unacked`. The `acked` messages are kept if the subscription
+   * retains acknowledged messages.
+   */
   restart(unacked: readonly Stored[], acked: readonly Stored[]): void;
-  /** Takes in saved messages, before the first consumer joins. */
+  /** Loads saved messages. Call it before the first consumer joins. */
   restore(unacked: readonly Unacked[], acked: Set<Stored>): Steps;
   outstanding(): number;
-  /** What a move of the clock waits for: answers that it gave no time to, and what was nacked a moment ago. */
+  /**
+   * Counts the work that a clock move must wait for, such as leases in their grace period and messages that were just
+   * nacked.
+   */
   awaited(): number;
   backlog(): number;
   close(): void;
 }>;
 
 /**
- * How long after a nack the message is delivered again at the earliest, as Google's emulator does it. A subscriber that
- * nacks while it closes would otherwise be handed the message by the stream that it has just left.
+ * The minimum delay before a nacked message is redelivered, as in Google's emulator. Without it, a subscriber that
+ * nacks while closing would get the message again on the stream that it is closing.
  */
 const NACK_MS = 50;
 
@@ -68,23 +81,26 @@ export function createDelivery(
   config: () => Subscription,
   newBacklog: NewBacklog,
   nextAckId: () => string,
-  /** Publishes to the dead-letter topic; false when that topic does not exist. */
+  /** Publishes to the dead-letter topic. Returns false if that topic does not exist. */
   toDeadLetters: (entry: Entry) => boolean,
   retentionMs: () => number,
-  /** The message is delivered for good, to this consumer, or was sent to the dead letters after its deliveries. */
+  /** Called when a message is acknowledged or dead-lettered, with the kind of consumer that had it last. */
   ended: (entry: Entry, how: Ended['how'], by: Consumer['kind']) => void = () => undefined,
 ): Delivery {
   const leases = new Map<string, Lease>();
   const leaseOf = new Map<Entry, Lease>();
   const consumers: Consumer[] = [];
   const unacked = largeMap<Entry, Entry>();
-  /** No message is older: while this is within the retention, a save need not look at each. */
+  /**
+   * A lower bound on all publish times. While it is within the retention period, a save does not need to check each
+   * message.
+   */
   let oldestMs = Number.POSITIVE_INFINITY;
   let arriving: Stored[] = [];
   const acked = retained(clock.now, () => (config().retainAckedMessages ? retentionMs() : 0));
   const real = clock.moves?.real ?? clock;
   let deadlines: Deadlines;
-  /** In real time, because what it is for, streams that are being closed, is. */
+  /** The delays after nacks. They use real time, because the clients that close their streams run in real time. */
   let nacked: Deadlines;
   let backlog: Backlog;
   const begin = (): void => {
@@ -153,14 +169,14 @@ export function createDelivery(
     const ms = backoffMs(config(), failures);
     return ms > 0 ? { at: clock.now() + ms, among: deadlines } : undefined;
   };
-  /** `counts`: as a delivery attempt, and for the backoff. */
+  /** If `counts` is true, the failure counts as a delivery attempt and increases the backoff. */
   const fail = (held: Lease, counts: boolean): void => {
     const { entry } = held;
     release(held, 'failed');
     if (!counts) putBack(entry, backoff(entry.failures + 1));
     else if (!countFailure(held)) putBack(entry, backoff(entry.failures));
   };
-  /** True when its attempts are used up, and it has gone to the dead-letter topic. */
+  /** Counts a failure. Returns true if the message used up its attempts and went to the dead-letter topic. */
   const countFailure = ({ entry, consumer }: Lease): boolean => {
     const { deadLetterPolicy } = config();
     entry.failures += 1;
@@ -175,12 +191,13 @@ export function createDelivery(
     const sorted = all.toSorted((a, b) => a.entry.serial - b.entry.serial);
     for (const held of all) release(held, 'failed');
     const back = sorted.filter((held) => !countFailure(held)).map(({ entry }) => entry);
-    // From the last of a key to its first, whose backoff counts: each is put back before those that followed it.
+    // Put the messages back in reverse order, so that each key keeps its order and the backoff of its first message
+    // applies.
     for (const entry of back.toReversed()) {
       putBack(entry, backoff(entry.failures) ?? { at: real.now() + NACK_MS, among: nacked });
     }
   };
-  /** All are looked up before anything is done with one. An ID that is named twice counts once. */
+  /** Resolves all IDs before any lease is changed. Duplicate IDs count once. */
   const lookUp = (
     ids: Iterable<string>,
   ): Readonly<{ found: readonly Lease[]; invalid: readonly string[] }> => {
@@ -202,11 +219,11 @@ export function createDelivery(
     if (held !== undefined) return { ...at, state: 'in flight', untilMs: held.deadline.at };
     if (!isFirst) return { ...at, state: 'behind its key' };
     if (wait === undefined || wait.index < 0) return { ...at, state: 'ready' };
-    // The pause after a nack is in real time.
+    // The delay after a nack is in real time, so it has no `untilMs` on the stack's clock.
     return { ...at, state: 'backing off', ...(setIn !== nacked && { untilMs: wait.at }) };
   };
   const dispatch = (): void => {
-    // Delivering may publish (a dead letter) and so come back here: then the loop below runs once more.
+    // Delivering may publish a dead letter and re-enter this function. In that case, the loop below runs once more.
     if (dispatching) {
       again = true;
       return;
@@ -240,7 +257,7 @@ export function createDelivery(
     },
     dispatch,
     join(consumer) {
-      // A client that pulls behind a publish has had its reply.
+      // A client that starts pulling after a publish has already received the publish response.
       takeIn();
       consumers.push(consumer);
       dispatch();

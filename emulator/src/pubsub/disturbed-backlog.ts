@@ -1,14 +1,14 @@
 /**
- * A backlog whose messages are handed over late, twice or out of order, where a rule about `deliver` says so. Each handing
- * over counts, redeliveries among them.
+ * A backlog that delays, duplicates or reorders messages according to the fault rules for `deliver`. Every delivery
+ * counts for those rules, including redeliveries.
  *
- * - A delayed message waits on the clock. With an ordering key its line waits with it, so that the order is kept.
- * - A message that is out of order is overtaken by so many later ones, or waits for them no longer than its rule allows.
- *   One with an ordering key on an ordered subscription keeps its place: that order is promised.
- * - A second copy has an ack ID of its own and is handed over once, right after the first: whatever becomes of it, it does
- *   not come again. Acknowledging one says nothing of the other. An exactly-once subscription hands out no second copy.
+ * - A delayed message waits on the clock. If it has an ordering key, later messages of that key wait too.
+ * - A reordered message waits until the rule's number of later messages has passed it, or until the rule's time limit.
+ *   A message with an ordering key on an ordered subscription is never reordered.
+ * - A duplicate has its own ack ID and is delivered once, right after the original. It is never redelivered, and the
+ *   two are acknowledged independently. An exactly-once subscription never delivers duplicates.
  *
- * What is held back counts as waiting. A subscription that begins anew forgets what was decided.
+ * Delayed and reordered messages count as waiting. Restarting a subscription's delivery discards pending faults.
  */
 import type { Faults } from '../faults/faults.ts';
 import { type Action, REORDER_AT_MOST_MS } from '../faults/plan.ts';
@@ -16,13 +16,13 @@ import { type Backlog, createBacklog, type Entry, type Room } from './backlog.ts
 import { alarm, type Alarm, type Deadlines } from './deadlines.ts';
 import type { Subscription } from './wire.ts';
 
-/** Held back until `left` later messages were handed over, or its alarm is due. */
+/** A message that is held back until `left` later messages have been delivered or its alarm fires. */
 type Held = { readonly entry: Entry; left: number; readonly alarm: Alarm };
 
 const KEEPS_ORDER = 'the message has an ordering key on an ordered subscription';
 const EXACTLY_ONCE = 'exactly-once delivery hands out no second copy';
 
-/** Makes the backlog of a subscription, which sets its alarms among those deadlines. */
+/** Creates a subscription's backlog, which schedules its alarms in `deadlines`. */
 export type NewBacklog = (deadlines: Deadlines) => Backlog;
 
 export function newBacklogs(
@@ -44,9 +44,9 @@ function disturbed(
   config: () => Subscription,
 ): Backlog {
   const held = new Set<Held>();
-  /** Decided already, and handed over before anything else. */
+  /** Messages whose fault has been applied. They are delivered before any other message. */
   const due: Entry[] = [];
-  /** Decided already, and back in its line. */
+  /** Delayed messages that were put back into their line. The fault rules are not applied to them again. */
   const decided = new WeakSet<Entry>();
 
   function hold(entry: Entry, left: number, ms: number): void {
@@ -80,7 +80,7 @@ function disturbed(
     backlog.putBack(entry, { at: now() + ms, among: deadlines });
   }
 
-  /** One message after the other, because what happens to one changes which is the next. */
+  /** Takes one message at a time, because a fault on one message changes which message comes next. */
   function take(room: Room, isStale: (entry: Entry) => boolean): Entry[] {
     const taken: Entry[] = [];
     let bytes = 0;
@@ -95,7 +95,7 @@ function disturbed(
       taken.push(entry);
       bytes += entry.bytes;
     };
-    /** False when the next does not fit. */
+    /** Returns false if the next due message does not fit. */
     const takeDue = (): boolean => {
       for (let first = due[0]; first !== undefined; first = due[0]) {
         const rest = left();
@@ -115,7 +115,7 @@ function disturbed(
       } else {
         hand(entry);
         handedOver();
-        // Ahead of all that follows: the rest of its line waits for the first.
+        // Queue the duplicate first, so that it directly follows the original.
         if (action?.type === 'duplicate') due.unshift(copyOf(entry));
       }
     }
@@ -131,7 +131,7 @@ function disturbed(
         ? backlog.take(room, isStale)
         : take(room, isStale);
     },
-    // A copy has no line, so nothing is done for it.
+    // A duplicate has no line, so `done` has no effect for it.
     done: backlog.done,
     putBack: (entry, until) => (entry.isCopy ? [] : backlog.putBack(entry, until)),
     size: () => backlog.size() + held.size + due.length,

@@ -1,9 +1,9 @@
-/** What the service fills in by itself, and what a request may hold only once. */
+/** Tests the fields that the service fills in, and the fields that a request or stream may set only once. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { subscriptionName, testServer, topicName } from './test-server.ts';
 
-test('makes up a name for a subscription that has none, in the project of its topic', async (t) => {
+test("CreateSubscription without a name generates a unique name in the topic's project", async (t) => {
   const { call } = await testServer(t);
   await call('CreateTopic', { name: topicName('orders') });
   const names = new Set<unknown>();
@@ -15,7 +15,7 @@ test('makes up a name for a subscription that has none, in the project of its to
   assert.equal(names.size, 2);
 });
 
-test('a subscription shows the retention of its topic as long as there is the topic', async (t) => {
+test("a subscription reports its topic's message retention until the topic is deleted", async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'orders-sub');
   const shown = async (): Promise<unknown> =>
@@ -30,7 +30,7 @@ test('a subscription shows the retention of its topic as long as there is the to
   assert.equal(await shown(), null);
 });
 
-test('a push subscription always names the version of its envelope', async (t) => {
+test("a push config's x-goog-version defaults to v1 and is kept if an update omits it", async (t) => {
   const { call, create } = await testServer(t);
   const pushEndpoint = 'http://127.0.0.1:9/push';
   const attributes = { 'x-goog-version': 'v1beta2' };
@@ -44,7 +44,7 @@ test('a push subscription always names the version of its envelope', async (t) =
   assert.deepEqual(await version(), attributes, 'what a call leaves out is not changed');
 });
 
-test('refuses different ordering keys in one request', async (t) => {
+test('Publish rejects a request with more than one ordering key', async (t) => {
   const { publish, create, pull } = await testServer(t);
   await create('orders', 'orders-sub');
   const message = (orderingKey: string) => ({ data: Buffer.from('x'), orderingKey });
@@ -58,7 +58,7 @@ test('refuses different ordering keys in one request', async (t) => {
   assert.deepEqual(await pull('orders-sub'), []);
 });
 
-test('refuses on an open stream what only its first request may say', async (t) => {
+test('StreamingPull rejects flow control and protocol fields after the first request', async (t) => {
   const { stream, create } = await testServer(t);
   await create('orders', 'orders-sub');
   for (const field of [

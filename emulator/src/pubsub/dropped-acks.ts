@@ -1,16 +1,16 @@
 /**
- * Acknowledgements and deadlines that faults throw away, although they are answered OK. An exactly-once subscription
- * promises with its answer that the acknowledgement counts: there, and for a subscription that does not exist, nothing is
- * thrown away.
+ * The `drop-ack` fault, which discards an ack or a deadline change but still responds with OK. It is skipped for a
+ * missing subscription. It is also skipped for an exactly-once subscription, where OK guarantees that the ack took
+ * effect.
  */
 import type { Faults } from '../faults/faults.ts';
 import type { SkipCall } from '../faults/rpc.ts';
 import type { SubscriptionState } from './subscription-state.ts';
 
-/** Whether what a request of this method asks for is to be thrown away. */
+/** Decides whether to discard an ack or a deadline change for this subscription. */
 export type DropsAck = (method: 'Acknowledge' | 'ModifyAckDeadline', subscription: string) => boolean;
 
-/** The subscription of that name; undefined where there is none. */
+/** Returns the subscription with this name, or undefined if it does not exist. */
 type Find = (name: string) => SubscriptionState | undefined;
 
 export function skipDropAck(find: Find): SkipCall {
@@ -24,7 +24,10 @@ export function skipDropAck(find: Find): SkipCall {
   };
 }
 
-/** For what comes on a stream, and counts as a call of the method all the same: only such rules are about it. */
+/**
+ * For acks and deadline changes sent on a stream. They count as calls of the unary method, but only `drop-ack` rules
+ * apply to them.
+ */
 export function dropsAck(faults: Faults | undefined, find: Find): DropsAck {
   if (faults === undefined) return () => false;
   const skipFor = skipDropAck(find);

@@ -23,7 +23,7 @@ async function start(t: TestContext, clock?: Clock): Promise<TestServer & Readon
   >[0];
   const client = new v1.SubscriberClient(options);
   t.after(() => client.close());
-  /** `ok`, or what the reply says of the ack IDs. */
+  /** Sends an ack or a deadline change. Returns `ok`, or the error's details about each ack ID as JSON. */
   const settle: Settle = async (ids, ackDeadlineSeconds) => {
     const request = { subscription: subscriptionName(SUB), ackIds: ids.map(String) };
     try {
@@ -46,7 +46,7 @@ async function start(t: TestContext, clock?: Clock): Promise<TestServer & Readon
 const named = (...ids: readonly (string | undefined)[]): string =>
   JSON.stringify(Object.fromEntries(ids.map((id) => [id, INVALID])));
 
-test('the client sees the subscription as exactly-once, and every ack succeeds', async (t) => {
+test('the Node client detects exactly-once delivery and every ackWithResponse succeeds', async (t) => {
   const { pubsub, server } = await start(t);
   const subscription = pubsub.subscription(SUB);
   assert.equal((await subscription.getMetadata())[0].enableExactlyOnceDelivery, true);
@@ -66,7 +66,7 @@ test('the client sees the subscription as exactly-once, and every ack succeeds',
   await subscription.close();
 });
 
-test('the client gets INVALID for a delivery whose lease is over, and SUCCESS for the next one', async (t) => {
+test('ackWithResponse gives INVALID for an expired delivery and SUCCESS for the redelivery', async (t) => {
   const clock = manualClock();
   const { pubsub, server } = await start(t, clock);
   const subscription = pubsub.subscription(SUB);
@@ -89,7 +89,7 @@ test('the client gets INVALID for a delivery whose lease is over, and SUCCESS fo
   await subscription.close();
 });
 
-test('names acknowledged, nacked, expired and malformed ack IDs, for acks and new deadlines alike', async (t) => {
+test('acks and deadline changes report acknowledged, nacked, expired and malformed IDs as invalid', async (t) => {
   const clock = manualClock();
   const { publish, pull, settle } = await start(t, clock);
   await publish('orders', message('a'), message('b'), message('c'));
@@ -107,7 +107,7 @@ test('names acknowledged, nacked, expired and malformed ack IDs, for acks and ne
   assert.equal(texts(await pull(SUB)), 'b,c');
 });
 
-test('of a mixed request the valid ones are carried out, and one that is named twice counts once', async (t) => {
+test('a request with some invalid ack IDs still applies the valid IDs, counting duplicates once', async (t) => {
   const clock = manualClock();
   const { publish, pull, settle, server } = await start(t, clock);
   await publish('orders', message('a'), message('b'), message('c'));
@@ -119,13 +119,13 @@ test('of a mixed request the valid ones are carried out, and one that is named t
   assert.equal(texts(await pull(SUB)), 'c');
 });
 
-test('an answer about thousands of ack IDs still arrives', async (t) => {
+test('the error details reach the client even for a request with 3,000 invalid ack IDs', async (t) => {
   const { settle } = await start(t, manualClock());
   const answer = await settle(Array.from({ length: 3000 }, (_, index) => `stale-${index}`));
   assert.ok(Object.keys(JSON.parse(answer) as object).length > 400);
 });
 
-test('a stream confirms what was delivered on it, and shows the property whenever it changes', async (t) => {
+test('a stream confirms acks and deadline changes and reports the current exactly-once setting', async (t) => {
   const { publish, stream, call, server } = await start(t, manualClock());
   const pulling = stream();
   const got: StreamingPullResponse[] = [];
@@ -158,7 +158,7 @@ test('a stream confirms what was delivered on it, and shows the property wheneve
   await until(() => pulling.closed || pulling.readableEnded);
 });
 
-test('is refused together with push, however the two come together', async (t) => {
+test('combining exactly-once delivery with push is rejected on create and on update', async (t) => {
   const { call, create } = await start(t);
   const refused = { code: 3, details: /is not supported with push/ };
   const pushConfig = { pushEndpoint: 'http://127.0.0.1:1/' };

@@ -1,10 +1,10 @@
 /**
- * The answer of an exactly-once subscription to ack IDs that are no longer (or never were) those of a valid lease.
- * What is valid in the same request has been carried out; the invalid IDs are named in a google.rpc.ErrorInfo, which
- * the client libraries read: https://cloud.google.com/pubsub/docs/exactly-once-delivery
+ * Builds an exactly-once subscription's error for ack IDs without a valid lease. The valid IDs in the same request are
+ * still applied. The invalid IDs are listed in a google.rpc.ErrorInfo, which the client libraries read:
+ * https://cloud.google.com/pubsub/docs/exactly-once-delivery
  *
- * gRPC has no answer that is half an error, and clients count an ID that is not named as failed when the call failed,
- * although its lease is settled: as with the service, the reply to their next attempt says that the ID is no longer valid.
+ * gRPC has no partial success. If the call fails, clients treat an unlisted ID as failed even though its lease was
+ * settled. As with the real service, their retry then reports that ID as invalid.
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../edge/error-details.ts';
@@ -15,16 +15,16 @@ const MESSAGE =
   'Some acknowledgement ids in the request were invalid. This could be because the acknowledgement ids have expired or the acknowledgement ids were malformed.';
 const INVALID = 'PERMANENT_FAILURE_INVALID_ACK_ID';
 const UNORDERED = 'TRANSIENT_FAILURE_UNORDERED_ACK_ID';
-/** HTTP/2 peers refuse headers of more than 64 KiB, of which base64 takes a third: further IDs go unnamed. */
+/** HTTP/2 peers reject headers over 64 KiB, and base64 adds a third. IDs beyond this size are left out of the error. */
 const MAX_DETAIL_BYTES = 32_768;
-/** Of an entry beside its ID: the value, and three tags with their lengths. */
+/** The size of a metadata entry without its ID: the value plus three tags with their lengths. */
 const ENTRY_BYTES = UNORDERED.length + 8;
 
 export type RefusedIds = Omit<Confirmation, 'ackIds'>;
 
 /**
- * With ordering keys the service takes acknowledgements in order only, and fails the others with a temporary error (the
- * same page): their leases stay, and clients try again.
+ * With ordering keys, the service only accepts acks in order (see the page linked above). An out-of-order ack fails
+ * with a transient error and keeps its lease, so the client retries it.
  */
 export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]): RefusedIds {
   const unordered = new Set(delivery.unordered(ackIds));
@@ -32,7 +32,7 @@ export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]
   return { invalidAckIds, unorderedAckIds: [...unordered] };
 }
 
-/** Throws INVALID_ARGUMENT with details unless there are none. */
+/** Throws INVALID_ARGUMENT with error details if any ack ID was rejected. */
 export function assertAllValid({ invalidAckIds, unorderedAckIds = [] }: RefusedIds): void {
   const all = [
     ...unorderedAckIds.map((id) => [id, UNORDERED] as const),

@@ -12,7 +12,7 @@ const name = subscriptionName('work');
 
 type Started = TestServer & Readonly<{ clock: ManualClock }>;
 
-/** With a subscription `work` that expires after two days. */
+/** Starts a server with a subscription `work` that expires after two days. */
 async function started(t: TestContext, options: object = {}): Promise<Started> {
   const clock = manualClock();
   const server = await testServer(t, clock);
@@ -28,7 +28,7 @@ const twoDays = () => ({
 const config = ({ call }: TestServer) => call('GetSubscription', { subscription: name });
 const isGone = (server: TestServer) => assert.rejects(config(server), NOT_FOUND);
 
-test('a subscription that no client uses is deleted when its ttl has passed, and not before', async (t) => {
+test('an unused subscription is deleted exactly when its ttl has passed', async (t) => {
   const server = await started(t);
   const { clock, call, log, publish } = server;
   clock.advance(2 * DAY_MS - 1);
@@ -45,7 +45,7 @@ test('a subscription that no client uses is deleted when its ttl has passed, and
   );
 });
 
-test('without a policy it takes 31 days; with a policy without a ttl it never happens', async (t) => {
+test('a subscription expires after 31 days by default, and never if its policy has no ttl', async (t) => {
   const server = await started(t, { expirationPolicy: null });
   await server.create('orders', 'eternal', { expirationPolicy: {} });
   server.clock.advance(31 * DAY_MS - 1);
@@ -56,12 +56,12 @@ test('without a policy it takes 31 days; with a policy without a ttl it never ha
   await server.call('GetSubscription', { subscription: subscriptionName('eternal') });
 });
 
-test('everything that a subscriber does is use; publishing, reading and listing are none', async (t) => {
+test('subscriber operations reset the expiration timer, but publishing, get and list do not', async (t) => {
   const server = await started(t);
   const { call, clock } = server;
   const subscription = name;
   await server.publish('orders', { data: Buffer.from('a') });
-  // Settled again and again: that is accepted as well.
+  // The same message is acked and nacked repeatedly below, which the server accepts.
   const received = await server.pull('work');
   const uses: Record<string, () => Promise<unknown>> = {
     'an empty pull': () => server.pull('work'),
@@ -89,7 +89,7 @@ test('everything that a subscriber does is use; publishing, reading and listing 
   await isGone(server);
 });
 
-test('an update to a ttl that would have passed already counts from the update', async (t) => {
+test('a shortened ttl is measured from the time of the update', async (t) => {
   const server = await started(t, { expirationPolicy: null });
   server.clock.advance(20 * DAY_MS);
   const subscription = { name, expirationPolicy: { ttl: { seconds: 86_400 } } };
@@ -100,7 +100,7 @@ test('an update to a ttl that would have passed already counts from the update',
   await isGone(server);
 });
 
-test('a request that is refused is no use', async (t) => {
+test('a rejected request does not reset the expiration timer', async (t) => {
   const server = await started(t);
   server.clock.advance(2 * DAY_MS - 1);
   await assert.rejects(server.call('Pull', { subscription: name, maxMessages: 0 }));
@@ -109,7 +109,7 @@ test('a request that is refused is no use', async (t) => {
   await isGone(server);
 });
 
-test('an open stream keeps it for as long as it is open, and the time starts at its end', async (t) => {
+test('an open stream prevents expiration, and the ttl counts from when the stream closes', async (t) => {
   const server = await started(t);
   const { clock, stream } = server;
   const open = stream();
@@ -142,7 +142,7 @@ async function endpoint(t: TestContext, status: () => number) {
   return { pushConfig: { pushEndpoint: `http://127.0.0.1:${port}/` }, requests: () => requests };
 }
 
-test('a push that succeeds is use, one that fails is none, and expiry ends the pushes', async (t) => {
+test('only successful pushes reset the expiration timer, and pushes stop when the subscription expires', async (t) => {
   let status = 200;
   const { pushConfig, requests } = await endpoint(t, () => status);
   const retryPolicy = { minimumBackoff: { seconds: 600 }, maximumBackoff: { seconds: 600 } };
@@ -158,7 +158,7 @@ test('a push that succeeds is use, one that fails is none, and expiry ends the p
   await pushed(2);
   clock.advance(10 * MINUTE_MS);
   await pushed(3);
-  // The next attempt would be due after the expiry: no client asks for the subscription meanwhile.
+  // The next attempt is due after the expiry, and no client call touches the subscription before then.
   status = 200;
   clock.advance(10 * MINUTE_MS);
   await new Promise((resolve) => setTimeout(resolve, 20));
@@ -167,7 +167,7 @@ test('a push that succeeds is use, one that fails is none, and expiry ends the p
   await isGone(server);
 });
 
-test('its name can be used again, and the new one has nothing of the old', async (t) => {
+test("an expired subscription's name can be reused, and the new subscription starts empty", async (t) => {
   const server = await started(t);
   await server.publish('orders', { data: Buffer.from('a') });
   const [held] = await server.pull('work');
@@ -184,7 +184,7 @@ test('its name can be used again, and the new one has nothing of the old', async
   await config(server);
 });
 
-test('no timer stands for an expiry, so that a clock runs until idle without running ahead', async (t) => {
+test('expiration sets no timer, so runUntilIdle does not advance the clock to the expiry', async (t) => {
   const clock = movableClock(async () => {});
   t.after(() => clock.close());
   clock.freeze();
@@ -200,14 +200,14 @@ test('no timer stands for an expiry, so that a clock runs until idle without run
   assert.equal(server.server.stats().subscriptions, 0);
 });
 
-test('a ttl below one day or below the retention of messages is refused', async (t) => {
+test('a ttl shorter than the message retention is rejected on create and on update', async (t) => {
   const { call, create } = await started(t);
   const days = (count: number) => ({ seconds: count * 86_400 });
   const invalid = (message: RegExp) => ({ code: 3, message });
   const shorter = { expirationPolicy: { ttl: days(1) }, messageRetentionDuration: { seconds: 86_401 } };
   const text = /expiration_policy\.ttl \(seconds\): 86400\. .* message_retention_duration, 86401\./;
   await assert.rejects(create('orders', 'more', shorter), invalid(text));
-  // 7 days of retention are the default.
+  // The default retention is 7 days.
   await assert.rejects(create('orders', 'more', { expirationPolicy: { ttl: days(6) } }), invalid(/604800/));
   await create('orders', 'more', { expirationPolicy: { ttl: days(7) } });
   const changed = (fields: object, path: string) =>
@@ -222,7 +222,7 @@ test('a ttl below one day or below the retention of messages is refused', async 
   );
 });
 
-test('what is saved knows for how long it was not used; the time in a file does not count', async (t) => {
+test("a saved state keeps a subscription's idle time and ignores the time between save and load", async (t) => {
   const first = await started(t);
   first.clock.advance(DAY_MS + 500);
   const saved = first.server.save() as { subscriptions: { idle?: string }[] };
@@ -246,7 +246,7 @@ test('what is saved knows for how long it was not used; the time in a file does 
   }
 });
 
-test('a stream whose first request was refused does not keep it', async (t) => {
+test('a stream whose first request is rejected does not prevent expiration', async (t) => {
   const server = await started(t);
   const refused = server.stream();
   refused.write({ subscription: name, streamAckDeadlineSeconds: 10, modifyDeadlineSeconds: [10] });

@@ -1,25 +1,25 @@
 /**
- * How long a subscription has not been used, and whether it has expired of that
- * (https://cloud.google.com/pubsub/docs/create-subscription: "open connections, active pulls, or successful pushes", and
- * a change of its properties; google/pubsub/v1/pubsub.proto, Subscription.expiration_policy: a subscriber "issuing
- * operations on the subscription"). Publishing to its topic, reading its configuration and failed pushes are no use.
+ * Tracks a subscription's idle time and whether it has expired. Activity means "open connections, active pulls, or
+ * successful pushes" or a property change (https://cloud.google.com/pubsub/docs/create-subscription). It also includes
+ * a subscriber "issuing operations on the subscription" (Subscription.expiration_policy in
+ * google/pubsub/v1/pubsub.proto). Publishing to the topic, reading the configuration and failed pushes do not count.
  *
- * No timer stands for an expiry: a use is a note of the time, and a caller that is about to do something with the subscription
- * asks first. So a clock that runs until nothing is due does not run weeks ahead.
+ * Expiration uses no timer, so running the clock until idle does not jump weeks ahead. Instead, activity records the
+ * time, and callers check for expiry before they use the subscription.
  */
 import { durationMs, type Subscription } from './wire.ts';
 
 export type Expiration = Readonly<{
-  /** The subscription is used now. What has expired stays so. */
+  /** Records activity now. Has no effect if the subscription has already expired. */
   used(): void;
-  /** The subscription was last used so many milliseconds ago, as a saved state says. */
+  /** Sets the idle time from a saved state. */
   restore(idleMs: number): void;
   isOver(): boolean;
-  /** Milliseconds since it was last used; undefined where that does not matter, because it never expires. */
+  /** Returns the milliseconds since the last activity, or undefined if the subscription never expires. */
   idleMs(): number | undefined;
 }>;
 
-/** `connected`: whether a stream or a pull is open, which is use as long as it lasts. */
+/** `connected` reports whether a stream or pull is open, which counts as continuous activity. */
 export function expiration(
   now: () => number,
   config: () => Subscription,

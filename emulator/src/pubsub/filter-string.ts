@@ -14,11 +14,14 @@ const SIMPLE: Readonly<Record<string, string>> = {
   t: '\t',
   v: '\v',
 };
-/** Hexadecimal, Unicode and octal: each stands for one code point. */
+/** Matches hexadecimal, Unicode and octal escapes. Each represents one code point. */
 const CODE = /x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|([0-3][0-7]{2})/y;
 const MAX_CODE_POINT = 0x10_ff_ff;
 
-/** Reads the literal whose opening quote is at `start`; `fail` throws what was expected and where. */
+/**
+ * Reads the literal whose opening quote is at `start`. On a syntax error, calls `fail` with the expected token and the
+ * position.
+ */
 export function readString(
   source: string,
   start: number,

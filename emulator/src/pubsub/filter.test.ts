@@ -17,7 +17,7 @@ const MESSAGES = {
   other: { lang: 'de', 'iana.org/tag': 'x', NOT: '1' },
 };
 
-test('evaluates every operator of the language', () => {
+test('parseFilter evaluates every operator of the filter language', () => {
   const cases = {
     '': 'a,ab,none,other',
     'attributes:kind': 'a,ab',
@@ -47,7 +47,7 @@ test('evaluates every operator of the language', () => {
   }
 });
 
-test('reads the escape sequences of string literals', () => {
+test('parseFilter decodes escape sequences in string literals', () => {
   const values = {
     '"\\"\\\\"': '"\\',
     '"\\x41\\u00fc\\U0001F680\\101\\n"': 'Aü🚀A\n',
@@ -58,7 +58,7 @@ test('reads the escape sequences of string literals', () => {
   }
 });
 
-test('refuses what does not parse and names the place', async (t) => {
+test('CreateSubscription rejects an invalid filter and gives the position of the error', async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'first');
   const cases: Record<string, string> = {
@@ -100,7 +100,7 @@ test('refuses what does not parse and names the place', async (t) => {
   await call('CreateSubscription', { ...wanted, filter: filter('a') });
 });
 
-test('the real client gets what matches; the rest is acknowledged and nowhere in the backlog', async (t) => {
+test('a filtered subscription receives only matching messages and keeps no others in its backlog', async (t) => {
   const { pubsub, server, pull, create } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const filter = 'attributes.kind = "a" AND NOT attributes:test';
@@ -126,7 +126,7 @@ test('the real client gets what matches; the rest is acknowledged and nowhere in
   assert.equal((await pull('unfiltered')).length, 4);
 });
 
-test('a filter can never be changed', async (t) => {
+test('UpdateSubscription rejects a change to the filter', async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'filtered', { filter: 'attributes:a' });
   const subscription = { name: subscriptionName('filtered'), filter: 'attributes:b' };

@@ -20,7 +20,10 @@ const MAX_BYTES = 256;
 const SPACE = /\s*/y;
 const WORD = /[A-Za-z0-9_-]+/y;
 
-/** Throws INVALID_ARGUMENT that names the place for a filter that does not parse or is too long. Empty takes all. */
+/**
+ * Compiles a filter. An empty filter matches every message. Throws INVALID_ARGUMENT if the filter is too long or has a
+ * syntax error, whose position the error gives.
+ */
 export function parseFilter(source: string): Filter {
   if (source === '') return () => true;
   const size = Buffer.byteLength(source);

@@ -1,6 +1,6 @@
 /**
- * One subscription at work: its delivery, and the push to its endpoint where it has one. When it is removed its calls end
- * with an error, and nothing that was delivered is settled any more.
+ * The runtime state of one subscription: its delivery and, for a push subscription, its push consumer. When the
+ * subscription is removed, its open calls fail and its outstanding messages can no longer be settled.
  */
 import type { Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
@@ -18,7 +18,7 @@ import { durationMs, type PubsubMessage, type Subscription } from './wire.ts';
 export type Held = SubscriptionState & {
   current: Subscription;
   push: Push | undefined;
-  /** Of its own timers: none of them calls back once it has expired. */
+  /** The clock for the subscription's timers. They do not fire after the subscription has expired. */
   readonly clock: Clock;
 };
 
@@ -28,7 +28,7 @@ export type HeldPorts = Readonly<{
   /** Signs the tokens of authenticated pushes. */
   identity: Identity | undefined;
   faults: Faults | undefined;
-  /** Whether pushes also go to addresses that are not this machine's own. */
+  /** Whether pushes may go to addresses on other machines. */
   remoteTargets: boolean;
   /** Whether a nack of a push pauses the whole subscription. */
   pushBackoff: boolean;
@@ -36,11 +36,11 @@ export type HeldPorts = Readonly<{
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
   topicRetentionMs: (topic: string) => number;
   recent: Recent;
-  /** False when the subscription has expired, which is carried out then. */
+  /** Returns false if the subscription has expired, and deletes it in that case. */
   lives: (held: Held) => boolean;
 }>;
 
-/** It pushes nothing before `setPush`. */
+/** Creates the runtime state. Pushing does not start until `setPush` is called. */
 export function holdSubscription(ports: HeldPorts, config: Subscription, nextAckId: () => string): Held {
   const { log, faults, topics, publish, topicRetentionMs, lives, recent } = ports;
   const { now } = ports.clock;
@@ -50,7 +50,7 @@ export function holdSubscription(ports: HeldPorts, config: Subscription, nextAck
   };
   const changing: Pick<Held, 'current' | 'push'> = { current: config, push: undefined };
   const current = (): Subscription => changing.current;
-  // What the topic retains for longer can be sought, so the subscription must not drop it earlier.
+  // A seek can reach any message that the topic retains, so use the longer of the two retention periods.
   const retentionMs = (): number => {
     const { messageRetentionDuration, topic } = current();
     const own = messageRetentionDuration === null ? Infinity : durationMs(messageRetentionDuration);
@@ -83,7 +83,7 @@ export function holdSubscription(ports: HeldPorts, config: Subscription, nextAck
   return held;
 }
 
-/** Starts, changes or ends the push, as the subscription is configured now. */
+/** Starts, replaces or stops the push consumer to match the current configuration. */
 export function setPush({ log, identity, faults, remoteTargets, pushBackoff }: HeldPorts, state: Held): void {
   const { clock, config, delivery, expiration } = state;
   state.push?.stop();
@@ -99,11 +99,11 @@ export function setPush({ log, identity, faults, remoteTargets, pushBackoff }: H
         );
 }
 
-/** Ends everything of it for good. */
+/** Permanently stops the subscription's calls, pushes and timers. */
 export function dropHeld(state: Held, error: Error): void {
   endCalls(state, error);
   state.push?.abort();
-  // Revokes what is delivered, so that whatever becomes of it, it is no failure that could go to a dead-letter topic.
+  // Revoke the outstanding deliveries, so that they cannot fail later and reach a dead-letter topic.
   state.delivery.restart([], []);
   state.delivery.close();
 }

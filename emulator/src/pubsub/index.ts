@@ -1,11 +1,10 @@
 /**
- * The Pub/Sub server: google.pubsub.v1.Publisher, Subscriber, SchemaService and policies in memory, on 127.0.0.1, for the client
- * libraries of any language (`PUBSUB_EMULATOR_HOST`).
+ * An in-memory Pub/Sub server on 127.0.0.1 for client libraries in any language (`PUBSUB_EMULATOR_HOST`). It implements
+ * google.pubsub.v1.Publisher, Subscriber, SchemaService and IAM policies.
  *
- * Delivery is at least once, as in the service. The end of the process forgets topics, subscriptions and messages that
- * were not saved; message IDs do not come again. Methods that are not implemented answer UNIMPLEMENTED, and so do options
- * that would have to be ignored. A subscription that no client uses is deleted when its expiration policy says so, after 31
- * days by default.
+ * Delivery is at least once, as in the real service. Unsaved topics, subscriptions and messages are lost when the
+ * process exits, but message IDs are never reused. Unsupported methods and options return UNIMPLEMENTED. An unused
+ * subscription is deleted according to its expiration policy, after 31 days by default.
  */
 import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../clock.ts';
@@ -38,14 +37,14 @@ export type PubsubOptions = Readonly<{
   log?: (line: string) => void;
   /** Signs the OIDC tokens of authenticated pushes; without it `push_config.oidc_token` is UNIMPLEMENTED. */
   identity?: Identity;
-  /** What goes wrong on request. */
+  /** The faults to inject. */
   faults?: Faults;
   /**
-   * By whose rights all calls are judged, as in `serviceAccount:a@p.iam.gserviceaccount.com`; asked at each call. Without
-   * it, and while it gives undefined, policies are kept and not enforced.
+   * Returns the IAM member whose permissions apply to each call, such as `serviceAccount:a@p.iam.gserviceaccount.com`.
+   * If this option is missing or returns undefined, policies are stored but not enforced.
    */
   caller?: CallerNow;
-  /** Pushes also go to addresses that are not this machine's own. Default: false, and such a push fails. */
+  /** Allows pushes to addresses on other machines. Default: false, and such a push fails. */
   remoteTargets?: boolean;
   /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
   pushBackoff?: boolean;
@@ -54,11 +53,11 @@ export type PubsubOptions = Readonly<{
 type PubsubStats = Readonly<{
   topics: number;
   subscriptions: number;
-  /** Delivered, pushes in flight included, and neither acknowledged nor back. */
+  /** Messages that are delivered but not yet acknowledged or returned, including pushes in flight. */
   outstanding: number;
-  /** Pushes that are not answered yet. */
+  /** Pushes that are waiting for a response. */
   pushing: number;
-  /** Waiting for delivery, backing off included. */
+  /** Messages that are waiting for delivery, including those in backoff. */
   backlog: number;
 }>;
 
@@ -66,29 +65,34 @@ export type RunningPubsub = RunningServer &
   Readonly<{
     stats(): PubsubStats;
     look: PubsubLook;
-    /** What a move of the clock waits for: pushes, and answers of pull clients that a move gave no time. */
+    /**
+     * Counts the work that a clock move waits for: pushes, and acks that pull clients have not had real time to send.
+     */
     inFlight(): number;
     /** @deprecated Use `inFlight`. */
     underWay(): number;
-    /** Everything that it holds as plain JSON data; the form is described in saved.ts. */
+    /** Returns the whole state as plain JSON data. The format is described in saved.ts. */
     save(): object;
-    /** The same for writing it in pieces: its long lists are iterators over what it holds at this moment. */
+    /** Like `save`, but for streaming to a file: long lists are iterators over the state at the time of the call. */
     capture(): object;
     /**
-     * Replaces everything that it holds, at once; `{}` is an empty server. Open calls end with UNAVAILABLE, so that
-     * clients connect again, and pushes in flight are dropped. Throws an error of one line that names the place, and
-     * then nothing has changed.
+     * Replaces the whole state atomically. `{}` is an empty server. Open calls fail with UNAVAILABLE so that clients
+     * reconnect, and pushes in flight are dropped. If the data is invalid, throws a one-line error that gives the
+     * location, and changes nothing.
      */
     load(saved: unknown): void;
-    /** `load` as a generator that builds the state step by step, or throws so. Its result puts the state in place. */
+    /**
+     * An incremental `load`. The generator builds the state in steps and throws the same errors. It returns a function
+     * that installs the state.
+     */
     prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
-/** Several times what @grpc/grpc-js needs to write the trailers of the calls that end. */
+/** Several times the number of event loop turns that @grpc/grpc-js needs to write the trailers of ending calls. */
 const CLOSING_TURNS = 20;
 
 /**
- * Starts Pub/Sub alone. Throws an error that names the port when it is taken.
+ * Starts a standalone Pub/Sub emulator. If the port is in use, throws an error that names it.
  *
  * @example
  * ```ts
@@ -143,7 +147,7 @@ export async function startPubsub({
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
     restarts.detach();
-    // Clients take UNAVAILABLE for a reason to connect again. The statuses need some turns of the loop to leave.
+    // Clients reconnect on UNAVAILABLE. Sending the statuses takes a few event loop turns.
     registry.clear(new StatusError(status.UNAVAILABLE, 'The server is shutting down.'));
     for (let turn = 0; turn < CLOSING_TURNS; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     await server.close();

@@ -1,7 +1,8 @@
 /**
- * What a topic can be told to ingest: checked and given back as the service does it, and never carried out. There is no
- * cloud to read from, so a topic with a source says what the service says where it may not read: its state is
- * INGESTION_RESOURCE_ERROR, and that of the source a denied permission. A program never takes it for one that ingests.
+ * Validates and stores a topic's ingestion settings as the service does, but never ingests. The emulator has no cloud
+ * source to read, so it reports what the service reports without read access: the topic's state is
+ * INGESTION_RESOURCE_ERROR and the source's state is permission denied. A program therefore cannot mistake the topic
+ * for a working one.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { snakeCase } from '../edge/proto-json.ts';
@@ -9,9 +10,9 @@ import type { Ingestion, IngestionSource } from './wire.ts';
 
 type Kind = Readonly<{
   title: string;
-  /** Fields that hold a text, and must. */
+  /** The required string fields. */
   required: readonly string[];
-  /** The state that says that the source may not be read. */
+  /** The source state that means permission denied. */
   denied: string;
 }>;
 
@@ -43,7 +44,10 @@ const KINDS: Readonly<Record<IngestionSource, Kind>> = {
 const SOURCES = Object.keys(KINDS) as readonly IngestionSource[];
 const FORMATS = ['textFormat', 'avroFormat', 'pubsubAvroFormat'] as const;
 
-/** Throws INVALID_ARGUMENT, in the words of Google's emulator, for settings that name no source or not all of it. */
+/**
+ * Validates the settings. Throws INVALID_ARGUMENT, with the wording of Google's emulator, if the source is missing or
+ * incomplete.
+ */
 export function ingestion(given: Ingestion | null): Ingestion | null {
   if (given === null) return null;
   const source = SOURCES.find((name) => given[name]);

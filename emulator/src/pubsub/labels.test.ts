@@ -13,7 +13,7 @@ const REFUSED: Readonly<Record<string, Record<string, string>>> = {
   '65 labels': Object.fromEntries(Array.from({ length: 65 }, (_, index) => [`k${index}`, ''])),
 };
 
-test('refuses labels that cannot be, on topics, subscriptions and snapshots, new and changed', async (t) => {
+test('invalid labels are rejected when a topic, subscription or snapshot is created or updated', async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'orders-sub');
   const snapshot = 'projects/test-project/snapshots/orders-snap';
@@ -34,7 +34,7 @@ test('refuses labels that cannot be, on topics, subscriptions and snapshots, new
   }
 });
 
-test('takes labels at the limits, in any script', async (t) => {
+test('CreateTopic accepts labels of the maximum length and labels with non-ASCII letters', async (t) => {
   const { call } = await testServer(t);
   const labels = { ['k'.repeat(63)]: 'v'.repeat(63), größe_1: '日本-2', empty: '' };
   const made = await call('CreateTopic', { name: topicName('orders'), labels });

@@ -2,13 +2,13 @@
 import { invalidArgument } from '../edge/status.ts';
 
 const MAX_LABELS = 64;
-/** Characters, of a key as of a value. */
+/** The maximum length of a key or a value, in characters. */
 const MAX_LENGTH = 63;
 /** Lowercase letters, letters of scripts that have no case, digits, underscores and dashes; a key begins with a letter. */
 const KEY = /^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]*$/u;
 const VALUE = /^[\p{Ll}\p{Lo}\p{N}_-]*$/u;
 
-/** Throws INVALID_ARGUMENT that names the first label that cannot be. */
+/** Throws INVALID_ARGUMENT that names the first invalid label. */
 export function assertLabels(labels: Readonly<Record<string, string>>): void {
   const entries = Object.entries(labels);
   if (entries.length > MAX_LABELS) {

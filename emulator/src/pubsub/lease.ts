@@ -1,4 +1,4 @@
-/** A delivery that is not settled yet, and the client that has it. */
+/** Types for an unsettled delivery (a lease) and the consumer that holds it. */
 import type { Move } from '../clock.ts';
 import type { Entry, Room } from './backlog.ts';
 import type { Alarm } from './deadlines.ts';
@@ -8,12 +8,12 @@ export type Lease = {
   readonly ackId: string;
   readonly entry: Entry;
   readonly consumer: Consumer;
-  /** As the subscriber sees it: 0 without a dead-letter policy. */
+  /** The attempt number that the subscriber sees. It is 0 without a dead-letter policy. */
   readonly deliveryAttempt: number;
   readonly deadline: Alarm;
-  /** When it was given or last extended: by the clock, and in real time. */
+  /** When the lease was granted or last extended, in both clock time and real time. */
   since: Readonly<{ clockMs: number; realMs: number }>;
-  /** The move of the clock during which it was given. */
+  /** The clock move during which the lease was granted, if any. */
   readonly givenIn: Move | undefined;
 };
 
@@ -23,10 +23,10 @@ export type LeaseEnd = 'acked' | 'failed' | 'revoked';
 export type Consumer = Readonly<{
   kind: 'stream' | 'pull' | 'push';
   ackDeadlineSeconds(): number;
-  /** Undefined while it takes nothing. */
+  /** Returns the consumer's free capacity, or undefined if it cannot accept messages now. */
   room(): Room | undefined;
   deliver(leases: readonly Lease[]): void;
-  /** The lease is over, for whatever reason. */
+  /** Called when the lease ends, for any reason. */
   released(lease: Lease, end: LeaseEnd): void;
 }>;
 

@@ -40,7 +40,7 @@ test('a longer configured deadline and ModifyAckDeadline hold the message longer
   assert.equal(texts(await pull(SUB)), 'a');
 });
 
-test('a nack redelivers, an ack never', async (t) => {
+test('a nacked message is redelivered and an acked message is not', async (t) => {
   const clock = manualClock();
   const { create, publish, pull, nack, ack, server } = await testServer(t, clock);
   await create('orders', SUB);
@@ -57,7 +57,7 @@ test('a nack redelivers, an ack never', async (t) => {
   assert.equal(clock.timers(), 0, 'nothing is left of acknowledged messages');
 });
 
-test('ignores stale ack IDs and refuses malformed ones', async (t) => {
+test('Acknowledge and ModifyAckDeadline ignore stale ack IDs and reject malformed IDs', async (t) => {
   const { create, publish, pull, nack, ack, call, server } = await testServer(t, manualClock());
   await create('orders', SUB);
   await publish('orders', message('a'));
@@ -84,7 +84,7 @@ test('ignores stale ack IDs and refuses malformed ones', async (t) => {
   }
 });
 
-test('a pull waits a little for a first message', async (t) => {
+test('Pull waits up to one second for a first message', async (t) => {
   const clock = manualClock();
   const { create, publish, cancellable, call, server } = await testServer(t, clock);
   await create('orders', SUB);
@@ -102,7 +102,7 @@ test('a pull waits a little for a first message', async (t) => {
   await assert.rejects(call('Pull', { ...request, subscription: subscriptionName('missing') }), { code: 5 });
 });
 
-test('a cancelled pull takes no message with it', async (t) => {
+test('a cancelled Pull does not consume a message that is published later', async (t) => {
   const clock = manualClock();
   const { create, publish, pull, cancellable, server } = await testServer(t, clock);
   await create('orders', SUB);
@@ -118,7 +118,7 @@ test('a cancelled pull takes no message with it', async (t) => {
   assert.equal(texts(await pull(SUB)), 'a');
 });
 
-test('messages older than the retention of the subscription are gone', async (t) => {
+test("messages older than the subscription's retention are not delivered", async (t) => {
   const clock = manualClock();
   const { create, publish, pull, server } = await testServer(t, clock);
   await create('orders', SUB, { messageRetentionDuration: { seconds: 600 } });
@@ -130,7 +130,7 @@ test('messages older than the retention of the subscription are gone', async (t)
   assert.equal(server.stats().backlog, 0);
 });
 
-test('a backlog of 10,000 messages is worked off quickly, one pull after another', async (t) => {
+test('pulling a backlog of 10,000 messages takes under 4 s of CPU time', async (t) => {
   const { create, publish, pull, ack, call, server } = await testServer(t);
   await create('orders', SUB);
   for (let batch = 0; batch < 10; batch += 1) {
@@ -140,7 +140,7 @@ test('a backlog of 10,000 messages is worked off quickly, one pull after another
   const took = await cpuMillisecondsDuring(async () => {
     for (let round = 0; round < 50; round += 1) {
       const [one] = await pull(SUB, 1);
-      // Without waiting for it to take effect.
+      // Send the nack directly, without waiting for the redelivery delay.
       const nack = { ackIds: [one!.ackId], ackDeadlineSeconds: 0 };
       await call('ModifyAckDeadline', { subscription: subscriptionName(SUB), ...nack });
     }

@@ -1,6 +1,6 @@
 /**
- * A first-in, first-out queue whose every operation takes constant time, whatever its length:
- * a backlog of many thousand messages must not make each delivery slower.
+ * A FIFO queue with constant-time operations, so that a backlog of many thousands of messages does not slow down each
+ * delivery.
  */
 
 type Link<T> = { readonly value: T; next: Link<T> | undefined };

@@ -58,7 +58,7 @@ function taking(messages: number): Consumer & { readonly leases: Lease[] } {
   };
 }
 
-test('tells what is ready, in flight, backing off and behind its key, and until when', () => {
+test('Delivery.look reports each message as ready, in flight, backing off or blocked by its key', () => {
   const { clock, delivery, publish, states, ended } = subscription();
   for (const [id, key] of [
     ['a', 'k'],
@@ -82,7 +82,7 @@ test('tells what is ready, in flight, backing off and behind its key, and until 
   assert.deepEqual([states(), ended], [['a backing off 1', 'b behind its key 0'], ['c acknowledged pull']]);
 });
 
-test('a look changes nothing: what follows is the same with a thousand of them', () => {
+test('calling Delivery.look does not affect later deliveries', () => {
   const run = (looks: number): readonly string[] => {
     const { clock, delivery, publish, states } = subscription();
     const consumer = taking(1);
@@ -102,7 +102,7 @@ test('a look changes nothing: what follows is the same with a thousand of them',
   assert.deepEqual(run(1_000), run(0));
 });
 
-test('keeps the deliveries that ended last, by number and by bytes, the latest first', () => {
+test('the recent deliveries list is newest first and limited by count and total size', () => {
   const kept = recent();
   const ended = (messageId: string): Ended => ({
     subscription: 's',

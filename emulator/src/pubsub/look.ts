@@ -1,6 +1,6 @@
 /**
- * What the server holds, for a person who looks at it. A look takes no message, no lease and no delivery attempt, sets
- * no timer and counts as no call of a client, so the faults of a plan and the expiry of subscriptions do not notice it.
+ * Read-only access to the server's state, for inspection by a person. It consumes no message, lease or delivery attempt
+ * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
  */
 import type { Ended, Totals } from './recent.ts';
 import type { Registry } from './registry.ts';
@@ -10,7 +10,7 @@ import type { Subscription, Topic } from './wire.ts';
 export type TopicLook = Readonly<{ config: Topic; subscriptions: readonly string[] }>;
 export type SubscriptionLook = Readonly<{
   config: Subscription;
-  /** Not delivered, backing off included. */
+  /** The number of undelivered messages, including those in backoff. */
   waiting: number;
   inFlight: number;
 }>;
@@ -18,9 +18,9 @@ export type SubscriptionLook = Readonly<{
 export type PubsubLook = Readonly<{
   topics(): readonly TopicLook[];
   subscriptions(): readonly SubscriptionLook[];
-  /** In the order of publishing, at most `limit`. Empty for a subscription that is not there. */
+  /** Returns up to `limit` messages in publish order. Returns an empty list if the subscription does not exist. */
   waiting(subscription: string, limit: number): readonly Waiting[];
-  /** The deliveries that ended last, the latest first. */
+  /** Returns the most recently finished deliveries, newest first. */
   ended(): readonly Ended[];
   totals(subscription: string): Totals;
   /** The names of a topic's snapshots. */

@@ -1,4 +1,4 @@
-/** Requests that name several deliveries of one ordering key: what they do does not depend on the order of the IDs. */
+/** Tests requests with several ack IDs of one ordering key. The result must not depend on the order of the IDs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
@@ -9,7 +9,7 @@ const SUB = 'billing';
 const keyed = (data: string) => ({ data: Buffer.from(data), orderingKey: 'key' });
 const ORDERS = ['012', '021', '102', '120', '201', '210'].map((order) => order.split('').map(Number));
 
-test('nacks of one key are all valid under exactly-once delivery, and count one attempt each', async (t) => {
+test("with exactly-once, nacking a key's messages in any order succeeds and counts one attempt each", async (t) => {
   for (const order of ORDERS) {
     const clock = manualClock();
     const { call, create, publish, pull } = await testServer(t, clock);
@@ -36,7 +36,7 @@ test('nacks of one key are all valid under exactly-once delivery, and count one 
   }
 });
 
-test('a nack takes the later messages of its key back, and their IDs in the same request are valid all the same', async (t) => {
+test('a nack does not invalidate the IDs of later messages of its key in the same request', async (t) => {
   for (const first of ['nack', 'extension'] as const) {
     const clock = manualClock();
     const running = await testServer(t, clock);
@@ -72,7 +72,7 @@ test('a nack takes the later messages of its key back, and their IDs in the same
   }
 });
 
-test('under exactly-once delivery an ack ahead of its key fails for now, and succeeds with the earlier one', async (t) => {
+test('with exactly-once, an out-of-order ack fails transiently and succeeds with the earlier ack', async (t) => {
   const { server, call, create, publish, pull } = await testServer(t);
   await create('orders', SUB, { enableMessageOrdering: true, enableExactlyOnceDelivery: true });
   await publish('orders', keyed('a'), keyed('b'));

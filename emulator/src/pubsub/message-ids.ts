@@ -1,18 +1,18 @@
 /**
- * Message IDs: 19-digit decimal numbers that rise with every publish and do not come again after a restart,
- * because a store that outlives the server may remember them as handled.
+ * Generates message IDs: increasing 19-digit decimal numbers. They must not repeat after a restart, because an external
+ * store may have recorded them as handled.
  *
- * They start at the second of the start, with nine digits of chance below it: a clock that stands at the same
- * time in every run must not bring back the same numbers.
+ * The first ID is the start time in seconds followed by nine random digits. The random part keeps IDs distinct if the
+ * clock has the same time in every run.
  */
 import { randomInt } from 'node:crypto';
 import type { Clock } from '../clock.ts';
 
 export type MessageIds = Readonly<{
   next(): string;
-  /** The one that `next` would return. */
+  /** Returns the ID that `next` would return, without consuming it. */
   upcoming(): string;
-  /** Those before this one do not come any more. */
+  /** Ensures that no future ID is lower than `id`. */
   startAt(id: string): void;
 }>;
 

@@ -25,7 +25,7 @@ function open(
   return { stream, received };
 }
 
-test('what a subscriber nacks while it closes comes to the next one, and not to the stream that it leaves', async (t) => {
+test('a message that is nacked just before its stream closes goes to the next stream', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB);
@@ -33,7 +33,7 @@ test('what a subscriber nacks while it closes comes to the next one, and not to 
   await running.publish('orders', message('a'));
   await until(() => first.received.length === 1);
   await nack(running, first.received[0]!);
-  // As a client closes: the stream is left some milliseconds after the nack.
+  // Like a closing client, end the stream a few milliseconds after the nack.
   clock.advance(20);
   first.stream.end();
   await once(first.stream, 'end');
@@ -43,12 +43,12 @@ test('what a subscriber nacks while it closes comes to the next one, and not to 
   await until(() => next.received.length === 1);
 });
 
-test('what a cancelled stream had not sent yet comes to the next one', async (t) => {
+test('messages that a cancelled stream had not sent yet go to the next stream', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB);
   const first = open(t, running);
   first.stream.pause();
-  // The client reads nothing, so its buffers fill up and the last of these stay with the server.
+  // The client is not reading, so its buffers fill up and the last messages stay on the server.
   for (let i = 0; i < 26; i += 1) {
     await running.publish('orders', message('x'.repeat(100_000)));
     await until(() => running.server.stats().outstanding > i);
@@ -67,7 +67,7 @@ async function nack({ call }: TestServer, { ackId }: ReceivedMessage): Promise<v
   });
 }
 
-test('a nack takes effect after 50 ms of real time, also while the clock is frozen', async (t) => {
+test('a nacked message is redelivered after 50 ms of real time, even if the clock is frozen', async (t) => {
   const real = manualClock();
   const clock = movableClock(async () => {}, real);
   const running = await testServer(t, clock);
@@ -89,7 +89,7 @@ test('a nack takes effect after 50 ms of real time, also while the clock is froz
   }
 });
 
-test('a move of the clock waits for what was nacked', async (t) => {
+test('a nacked message counts as in flight during its 50 ms redelivery delay', async (t) => {
   const real = manualClock();
   const running = await testServer(
     t,
@@ -104,7 +104,7 @@ test('a move of the clock waits for what was nacked', async (t) => {
   assert.equal(running.server.inFlight(), 0);
 });
 
-test('a retry policy with a longer backoff has the last word', async (t) => {
+test("a retry policy's longer backoff overrides the 50 ms nack delay", async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB, { retryPolicy: { minimumBackoff: { seconds: '10' } } });

@@ -1,21 +1,21 @@
 /**
- * Resource names: their form, and the errors about resources in the words of the real service.
- * Rules: https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names
+ * Validates resource names and builds resource errors with the real service's wording. The rules are at
+ * https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names
  */
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
 
-/** What stands in a subscription's `topic` after its topic was deleted. */
+/** The value of a subscription's `topic` after its topic was deleted. */
 export const DELETED_TOPIC = '_deleted-topic_';
 
-/** 3 to 255 characters, a letter first. */
+/** A resource ID has 3 to 255 characters and starts with a letter. */
 const ID = /^[A-Za-z][A-Za-z0-9\-_.~+%]{2,254}$/;
 const PROJECT = /^projects\/([^/]+)$/;
 
 export type Collection = 'topics' | 'subscriptions' | 'snapshots' | 'schemas';
 
-/** Throws INVALID_ARGUMENT unless `name` is a legal name in its collection, as `projects/P/topics/T`. */
+/** Throws INVALID_ARGUMENT unless `name` is a valid name in the collection, such as `projects/P/topics/T`. */
 export function assertName(collection: Collection, name: string): void {
   const [projects, project, kind, id, ...rest] = name.split('/');
   const legal =
@@ -34,13 +34,16 @@ export function assertName(collection: Collection, name: string): void {
   }
 }
 
-/** Throws INVALID_ARGUMENT unless `name` is `projects/P`; returns the prefix of what the project holds. */
+/**
+ * Returns the name prefix of the project's resources in the collection. Throws INVALID_ARGUMENT unless `name` is
+ * `projects/P`.
+ */
 export function projectPrefix(name: string, collection: Collection): string {
   if (!PROJECT.test(name)) throw invalidArgument(`Invalid project name given (name=${name}).`);
   return `${name}/${collection}/`;
 }
 
-/** For a subscription or snapshot whose request names none: the service then makes one up. */
+/** Generates a name for a subscription or snapshot that is created without a name, as the service does. */
 export const generatedName = (collection: Collection, project: string): string =>
   `projects/${project}/${collection}/generated-${randomBytes(8).toString('hex')}`;
 
@@ -52,7 +55,7 @@ export const projectOf = (name: string): string => name.split('/')[1] ?? '';
 export const resourceNotFound = (name: string): StatusError =>
   notFound(`Resource not found (resource=${idOf(name)}).`);
 
-/** Always throws: INVALID_ARGUMENT for a name that no resource of this kind can have, NOT_FOUND for any other. */
+/** Always throws: INVALID_ARGUMENT if the name is malformed, and NOT_FOUND otherwise. */
 export function refuseMissing(collection: Collection, name: string): never {
   assertName(collection, name);
   throw resourceNotFound(name);

@@ -7,12 +7,12 @@ const SUB = 'orders-sub';
 const ORDERED = { enableMessageOrdering: true };
 const keyed = (content: string) => ({ data: Buffer.from(content), orderingKey: content[0] ?? '' });
 
-/** One by one: a request holds messages of one key only. */
+/** Publishes the messages one at a time, because a request can only contain one ordering key. */
 const publishAll = async (running: TestServer, ...contents: readonly string[]) => {
   for (const content of contents) await running.publish('orders', keyed(content));
 };
 
-test('blocks a key while anything of it is outstanding, and no other key', async (t) => {
+test('an outstanding message blocks its own ordering key but no other key', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB, ORDERED);
   await publishAll(running, 'a1', 'a2', 'b1', 'a3');
@@ -24,7 +24,7 @@ test('blocks a key while anything of it is outstanding, and no other key', async
   assert.equal(texts(await running.pull(SUB)), 'a2,a3');
 });
 
-test('delivers a run of a key in one batch, and holds later publishes until it is acknowledged', async (t) => {
+test("a key's messages are delivered in one batch, and later messages wait until the batch is acked", async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB, ORDERED);
   await publishAll(running, 'a1', 'a2', 'a3');
@@ -37,7 +37,7 @@ test('delivers a run of a key in one batch, and holds later publishes until it i
   assert.equal(texts(await running.pull(SUB)), 'a4');
 });
 
-test('after a nack the message and every later unacknowledged one come again in order', async (t) => {
+test('a nack redelivers the message and all later unacknowledged messages of its key, in order', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB, ORDERED);
   await publishAll(running, 'a1', 'a2', 'a3', 'a4');
@@ -48,7 +48,7 @@ test('after a nack the message and every later unacknowledged one come again in 
   assert.equal(texts(await running.pull(SUB)), 'a2,a3,a4', 'the acknowledgement of a4 was too late');
 });
 
-test('order holds when all of a run is nacked, in whatever order', async (t) => {
+test('a batch that is nacked in any order is redelivered in publish order', async (t) => {
   for (const order of [
     [0, 1, 2],
     [2, 1, 0],
@@ -63,7 +63,7 @@ test('order holds when all of a run is nacked, in whatever order', async (t) => 
   }
 });
 
-test('after an expiry the message and every later one come again in order', async (t) => {
+test('an expired ack deadline redelivers the message and all later messages of its key, in order', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB, ORDERED);
@@ -74,7 +74,7 @@ test('after an expiry the message and every later one come again in order', asyn
   assert.equal(texts(await running.pull(SUB)), 'a2,a3');
 });
 
-test('a key waits for the backoff of its first message, other keys do not', async (t) => {
+test("the backoff of a key's first message delays that key but no other key", async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const retryPolicy = { minimumBackoff: { seconds: 5 }, maximumBackoff: { seconds: 60 } };
@@ -89,7 +89,7 @@ test('a key waits for the backoff of its first message, other keys do not', asyn
   assert.equal(texts(await running.pull(SUB)), 'a1,a2,a3');
 });
 
-test('a dead-lettered message leaves its key in order, and does not use up the attempts of later ones', async (t) => {
+test('dead-lettering a message does not use up the delivery attempts of later messages of its key', async (t) => {
   const running = await testServer(t, manualClock());
   await running.call('CreateTopic', { name: topicName('dead') });
   const deadLetterPolicy = { deadLetterTopic: topicName('dead'), maxDeliveryAttempts: 5 };
@@ -110,7 +110,7 @@ test('a dead-lettered message leaves its key in order, and does not use up the a
   assert.deepEqual([running.server.stats().outstanding, running.server.stats().backlog], [0, 0]);
 });
 
-test('without message ordering a key does not hold anything back', async (t) => {
+test('an ordering key does not block delivery if message ordering is disabled', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB);
   await publishAll(running, 'a1', 'a2');
@@ -119,7 +119,7 @@ test('without message ordering a key does not hold anything back', async (t) => 
   assert.equal(texts(await running.pull(SUB)), 'a2');
 });
 
-test('the real client sees no message of a key for the first time before an earlier one, through nacks', async (t) => {
+test("the Node client first sees each key's messages in publish order, even with nacks", async (t) => {
   const { pubsub, server } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription(SUB, ORDERED);

@@ -1,14 +1,14 @@
-/** Pages of a list of names, in the order of the names. A page that starts after a deleted name still works. */
+/** Paginates a list of names in sorted order. A page token stays valid if the name that it refers to is deleted. */
 import { invalidArgument } from '../edge/status.ts';
 import type { Paging } from './wire.ts';
 
-/** What a page holds when the request names no size, and at most. The service's own numbers are not published. */
+/** The default and maximum page sizes. The real service does not publish its values. */
 const DEFAULT_PAGE = 100;
 const LARGEST_PAGE = 1000;
 
 export type Page = Readonly<{ names: readonly string[]; nextPageToken: string }>;
 
-/** Throws INVALID_ARGUMENT for a negative size and for a token that no page has returned. */
+/** Throws INVALID_ARGUMENT for a negative page size or an invalid page token. */
 export function page(all: Iterable<string>, { pageSize, pageToken }: Paging): Page {
   if (pageSize < 0) throw invalidArgument(`page_size must not be negative: ${pageSize}`);
   const after = pageToken === '' ? '' : decode(pageToken);

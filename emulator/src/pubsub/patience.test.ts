@@ -14,7 +14,10 @@ const message = (data: string) => ({ data: Buffer.from(data) });
 
 type Fixture = TestServer & Readonly<{ clock: MovableClock; real: ManualClock; received: ReceivedMessage[] }>;
 
-/** A stream of ten seconds on a subscription with a dead-letter policy; real time is moved by hand. */
+/**
+ * Opens a stream with a 10 s ack deadline on a subscription with a dead-letter policy. The test controls real time
+ * through `real`.
+ */
 async function fixture(t: TestContext, streams = true): Promise<Fixture> {
   const real = manualClock();
   const clock = movableClock(() => quiet(() => running.server.inFlight()), real);
@@ -40,7 +43,7 @@ async function fixture(t: TestContext, streams = true): Promise<Fixture> {
 const attempts = (received: readonly ReceivedMessage[]): readonly number[] =>
   received.map(({ deliveryAttempt }) => deliveryAttempt);
 
-test('a move pauses while an answer is on its way, and goes on with it', async (t) => {
+test('a clock move pauses at an ack deadline and continues when the ack arrives', async (t) => {
   const { clock, received, publish, ack, server } = await fixture(t);
   await publish('orders', message('a'));
   await until(() => received.length === 1);
@@ -56,7 +59,7 @@ test('a move pauses while an answer is on its way, and goes on with it', async (
   );
 });
 
-test('without an answer one move ends one lease, and counts no attempt', async (t) => {
+test('without an ack, each clock move expires one lease and counts no delivery attempt', async (t) => {
   const { clock, real, received, publish, server } = await fixture(t);
   await publish('orders', message('a'));
   for (let moves = 1; moves <= 6; moves += 1) {
@@ -68,18 +71,18 @@ test('without an answer one move ends one lease, and counts no attempt', async (
   }
   await until(() => received.length === 7);
   assert.deepEqual(attempts(received), [1, 1, 1, 1, 1, 1, 1]);
-  // The last lease was given in the last move, and has its whole time after it.
+  // The last lease was granted during the last move, so it gets its full deadline after the move.
   real.advance(9_999);
   assert.deepEqual([server.inFlight(), server.stats().outstanding], [0, 1]);
   real.advance(1);
   await until(() => received.length === 8);
-  // That was real time.
+  // That lease expired in real time, so it counts as a delivery attempt.
   real.advance(10_000);
   await until(() => received.length === 9);
   assert.deepEqual(attempts(received).slice(7), [2, 3]);
 });
 
-test('a client that answers nothing is waited for once in a move', async (t) => {
+test('a clock move waits only once for a client that sends no acks', async (t) => {
   const { clock, real, received, publish, server } = await fixture(t);
   await publish('orders', message('a'));
   await until(() => received.length === 1);
@@ -94,7 +97,7 @@ test('a client that answers nothing is waited for once in a move', async (t) => 
   await until(() => received.length === 4);
 });
 
-test('a client that goes on answering is waited for, but not for ever', async (t) => {
+test('a clock move keeps waiting for a client that is still acking, up to a maximum time', async (t) => {
   const { clock, real, received, publish, ack, server } = await fixture(t);
   await publish('orders', ...Array.from({ length: 8 }, () => message('a')));
   await until(() => received.length === 8);
@@ -115,7 +118,7 @@ test('a client that goes on answering is waited for, but not for ever', async (t
   );
 });
 
-test('a move that ends just before a deadline leaves the answer its time', async (t) => {
+test('a lease still gets its grace period if a clock move ends just before the deadline', async (t) => {
   const { clock, real, received, publish, ack, server } = await fixture(t);
   await publish('orders', message('a'), message('b'));
   await until(() => received.length === 2);
@@ -128,7 +131,7 @@ test('a move that ends just before a deadline leaves the answer its time', async
   assert.deepEqual(attempts(received), [1, 1, 1]);
 });
 
-test('a lease that had its time in real time ends at once, and counts', async (t) => {
+test('a lease that has had its full deadline in real time expires at once and counts as an attempt', async (t) => {
   const { clock, real, received, publish } = await fixture(t);
   clock.freeze();
   await publish('orders', message('a'));
@@ -139,7 +142,7 @@ test('a lease that had its time in real time ends at once, and counts', async (t
   assert.deepEqual(attempts(received), [1, 2]);
 });
 
-test('a move counts for a message that a unary pull had taken before it', async (t) => {
+test("a clock move that expires a unary pull's lease counts as a delivery attempt", async (t) => {
   const { clock, real, publish, pull, server } = await fixture(t, false);
   clock.freeze();
   await publish('orders', message('a'));
@@ -154,7 +157,7 @@ test('a move counts for a message that a unary pull had taken before it', async 
   assert.equal((await pull('dead-sub')).length, 1);
 });
 
-test('a pull waits in real time, also while the clock is frozen', async (t) => {
+test('Pull times out in real time even if the clock is frozen', async (t) => {
   const { clock, real, cancellable } = await fixture(t, false);
   clock.freeze();
   const timers = real.timers();

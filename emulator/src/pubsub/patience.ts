@@ -1,56 +1,57 @@
 /**
- * Leases that end because the clock was moved. Their clients work in real time: a move past an ack deadline gives them
- * no time to answer, nor to extend the lease.
+ * A grace period for leases that would expire because the clock was moved. Clients run in real time, so a move past an
+ * ack deadline leaves them no time to ack or to extend the lease.
  *
- * So a lease whose deadline a move has brought near does not end at once. Its answer may be on its way (Google's clients
- * collect acknowledgements for up to 100 ms), and is waited for in real time, as long as the client goes on answering,
- * within bounds; a move pauses meanwhile. A lease that ends all the same is no delivery attempt, unless a unary
- * pull had taken the message before the move: such a client extends nothing by itself, and the move is meant to end its
- * lease. One move ends at most one lease of a message; a later lease of it gets its whole time after the move.
+ * Such a lease does not expire immediately, because its ack may be in transit (Google's clients batch acks for up to
+ * 100 ms). The move pauses and waits in real time while the client keeps responding, up to a limit.
  *
- * A push is not waited for here: a move does not go past a request that is not answered.
+ * If the lease then expires, that does not count as a delivery attempt. The exception is a message that a unary pull
+ * received before the move. Such a client does not extend leases automatically, and the move is meant to expire its
+ * lease. One move expires at most one lease per message. A later lease gets its full deadline after the move.
+ *
+ * Pushes need no grace period, because a move already waits for pending push requests.
  */
 import type { Cancel, Clock, Move } from '../clock.ts';
 import type { Entry } from './backlog.ts';
 import type { Consumer, Lease } from './lease.ts';
 
 export type Patience = Readonly<{
-  /** What a lease is given with. */
+  /** Returns the timing fields for a new lease. */
   given(): Pick<Lease, 'since' | 'givenIn'>;
   extended(held: Lease): void;
   /** The client has acknowledged or nacked the message. */
   answered(held: Lease): void;
-  /** The lease is over, for whatever reason. */
+  /** Called when the lease ends, for any reason. */
   over(held: Lease): void;
-  /** The deadline of the lease has come: extends it, ends it, or does either later. */
+  /** Handles a lease that has reached its deadline. Extends or expires the lease, either now or after a wait. */
   due(held: Lease): void;
-  /** Leases whose answer is waited for. */
+  /** Returns the number of leases that are in their grace period. */
   waiting(): number;
   close(): void;
 }>;
 
 export type PatiencePorts = Readonly<{
   isHeld(held: Lease): boolean;
-  /** Gives the lease its whole time again. */
+  /** Restarts the lease's full ack deadline. */
   extend(held: Lease): void;
   expire(held: Lease, counts: boolean): void;
-  /** Called when waiting has ended a lease. */
+  /** Called after a lease expires at the end of its grace period. */
   afterWait(): void;
 }>;
 
 /**
- * Real milliseconds from the delivery, the last extension or the client's last answer to another message, whichever is
- * latest. Far more than the 100 ms for which clients collect their answers, for the sake of busy machines.
+ * The grace period in real milliseconds. It starts at the delivery, the last extension or the client's last response to
+ * another message, whichever is latest. It far exceeds the clients' 100 ms ack batching, to allow for busy machines.
  */
 const ANSWER_MS = 2_000;
 /**
- * The same for what a unary pull had taken before the move. Such a client sends its answer when it has it, and is often
- * the one that moves the clock, and waits for that: tests of a redelivery should not take seconds.
+ * The grace period for a message that a unary pull received before the move. It is short because such a client sends
+ * acks immediately and is often itself waiting for the move. Redelivery tests should not take seconds.
  */
 const ANSWER_TO_PULL_MS = 150;
-/** However long a client goes on answering other messages. */
+/** The maximum grace period, even if the client keeps responding to other messages. */
 const LONGEST_WAIT_MS = 10_000;
-/** Of two differences of times in floating point. */
+/** The tolerance for comparing two floating-point durations. */
 const ROUNDING_MS = 1;
 
 export function createPatience(clock: Clock, ports: PatiencePorts): Patience {
@@ -58,7 +59,7 @@ export function createPatience(clock: Clock, ports: PatiencePorts): Patience {
   const real = moves?.real ?? clock;
   const waits = new Map<Lease, Cancel>();
   const lastAnswer = new WeakMap<Consumer, number>();
-  /** The move in which an answer of the client was waited for in vain: the others are not waited for any more. */
+  /** The move in which a wait for this client timed out. Its other leases get no grace period during that move. */
   const silentIn = new WeakMap<Consumer, Move>();
   const endedIn = new WeakMap<Entry, Move>();
 
@@ -67,7 +68,7 @@ export function createPatience(clock: Clock, ports: PatiencePorts): Patience {
     waits.get(held)?.();
     waits.delete(held);
   };
-  /** Whether less real time has passed than the lease has lost. */
+  /** Whether more clock time than real time has passed since the lease was granted or extended. */
   const isHurried = ({ since }: Lease): boolean =>
     clock.now() - since.clockMs > real.now() - since.realMs + ROUNDING_MS;
 
@@ -122,7 +123,7 @@ export function createPatience(clock: Clock, ports: PatiencePorts): Patience {
   };
 }
 
-/** Whether a unary pull had taken the message before the move. */
+/** Whether a unary pull received the message before the move. */
 const isTakenBefore = ({ consumer, givenIn }: Lease): boolean =>
   consumer.kind === 'pull' && givenIn === undefined;
 

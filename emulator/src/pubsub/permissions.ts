@@ -22,7 +22,8 @@ const NEEDS: Needs = {
   GetSubscription: [need('pubsub.subscriptions.get', SUBSCRIPTION)],
   UpdateSubscription: [need('pubsub.subscriptions.update', 'subscription.name')],
   DeleteSubscription: [need('pubsub.subscriptions.delete', SUBSCRIPTION)],
-  // Of the topic alone: https://cloud.google.com/pubsub/docs/detach-subscriptions
+  // This permission is checked on the topic, not the subscription:
+  // https://cloud.google.com/pubsub/docs/detach-subscriptions
   DetachSubscription: [need(DETACH, SUBSCRIPTION)],
   ModifyPushConfig: [need('pubsub.subscriptions.update', SUBSCRIPTION)],
   ModifyAckDeadline: CONSUME,
@@ -43,13 +44,16 @@ const NEEDS: Needs = {
   ValidateMessage: [need('pubsub.schemas.get', 'name')],
 };
 
-/** The schema of a revision, and the topic of a subscription that is to be detached. */
+/**
+ * Returns the resource whose policy applies. For a schema revision that is the schema, and for a detach it is the
+ * subscription's topic.
+ */
 function policyOwner(registry: Pick<Registry, 'find'>, name: string, permission: string): string {
   if (permission === DETACH) return registry.find(name)?.config().topic ?? '';
   return name.split('@')[0] ?? '';
 }
 
-/** In the words of the service: https://github.com/googleapis/nodejs-pubsub/issues/1180 */
+/** Uses the service's wording: https://github.com/googleapis/nodejs-pubsub/issues/1180 */
 const notAuthorized = (): StatusError =>
   new StatusError(status.PERMISSION_DENIED, 'User not authorized to perform this action.');
 

@@ -1,23 +1,25 @@
 /**
- * The published limits of a publish request, all in bytes: https://cloud.google.com/pubsub/quotas#resource_limits
- * A request is refused as a whole, before any of its messages is stored.
+ * The documented limits of a publish request, with sizes in bytes:
+ * https://cloud.google.com/pubsub/quotas#resource_limits
+ *
+ * A request that exceeds a limit is rejected before any of its messages is stored.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { PubsubMessage } from './wire.ts';
 
 const MAX_MESSAGES = 1000;
-/** The stricter reading of "10 MB": it is what the real service names in its error. */
+/** "10 MB" in decimal bytes, which is the number in the real service's error message. */
 const MAX_REQUEST_BYTES = 10_000_000;
 const MAX_ATTRIBUTES = 100;
 const MAX_KEY_BYTES = 256;
 const MAX_VALUE_BYTES = 1024;
 const MAX_ORDERING_KEY_BYTES = 1024;
-/** What Google's own clients set when they publish with tracing on; everything else with "goog" is reserved. */
+/** Google's clients set this attribute if tracing is enabled. All other keys that start with "goog" are reserved. */
 const SET_BY_CLIENTS = 'googclient_traceparent';
 
 const REFER = 'Refer to https://cloud.google.com/pubsub/quotas for more information.';
 
-/** Data and attributes, which is what flow control and the size limit count. */
+/** Returns the size of the data and attributes, which is the size used by flow control and the request limit. */
 export function messageBytes(message: PubsubMessage): number {
   let bytes = message.data.length;
   for (const [key, value] of Object.entries(message.attributes)) {
@@ -26,7 +28,7 @@ export function messageBytes(message: PubsubMessage): number {
   return bytes;
 }
 
-/** Throws INVALID_ARGUMENT, naming what is too large, empty or reserved. */
+/** Throws INVALID_ARGUMENT with a message that names the oversized, empty or reserved field. */
 export function assertPublishable(messages: readonly PubsubMessage[]): void {
   if (messages.length === 0) throw invalidArgument('The publish request holds no messages.');
   if (messages.length > MAX_MESSAGES) throw tooLarge('message_count', messages.length, MAX_MESSAGES);

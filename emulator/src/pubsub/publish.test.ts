@@ -7,7 +7,7 @@ import { testServer, topicName } from './test-server.ts';
 
 const data = Buffer.from('x');
 
-test('carries bytes, attributes, ordering key and publish time to the real client', async (t) => {
+test('the Node client receives the published bytes, attributes, ordering key and publish time', async (t) => {
   const { pubsub } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription('orders-sub', { enableMessageOrdering: true });
@@ -27,7 +27,7 @@ test('carries bytes, attributes, ordering key and publish time to the real clien
   assert.ok(Math.abs(message.publishTime.getTime() - before) < 5000);
 });
 
-test('refuses what is over the limits in bytes, and stores nothing of the request', async (t) => {
+test('Publish rejects a request that breaks a limit and stores none of its messages', async (t) => {
   const { create, publish, server } = await testServer(t);
   await create('orders', 'orders-sub');
   const attributes = (count: number) =>
@@ -61,7 +61,7 @@ test('refuses what is over the limits in bytes, and stores nothing of the reques
   assert.equal(server.stats().backlog, 0);
 });
 
-test('accepts what is at the limits', async (t) => {
+test('Publish accepts messages and requests that are exactly at the limits', async (t) => {
   const { create, publish, pull } = await testServer(t);
   await create('orders', 'orders-sub');
   const attributes = Object.fromEntries(Array.from({ length: 98 }, (_, index) => [`k${index}`, '']));
@@ -76,7 +76,7 @@ test('accepts what is at the limits', async (t) => {
   assert.equal(new Set(ids).size, 1000);
 });
 
-test('gives the real client the error of a refused message', async (t) => {
+test('the Node client receives the validation error for a rejected message', async (t) => {
   const { pubsub } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   await assert.rejects(topic.publishMessage({ data, attributes: { 'goog-x': '1' } }), {
@@ -86,7 +86,7 @@ test('gives the real client the error of a refused message', async (t) => {
   assert.equal(topic.name, topicName('orders'));
 });
 
-test('message IDs rise, are long, and differ between two starts at the same time', () => {
+test('message IDs have 19 digits, increase, and differ between two servers started at the same time', () => {
   const clock = manualClock();
   const [first, second] = [messageIds(clock).next, messageIds(clock).next];
   const a = Array.from({ length: 1000 }, first);
@@ -96,7 +96,7 @@ test('message IDs rise, are long, and differ between two starts at the same time
   assert.ok(a.every((id, index) => index === 0 || BigInt(id) > BigInt(a[index - 1]!)));
 });
 
-test('a publisher knows the ID of its message before a subscriber of the same program gets the message', async (t) => {
+test('the publish response arrives before the message reaches a subscriber in the same process', async (t) => {
   const { pubsub } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription('billing');
@@ -117,7 +117,7 @@ test('a publisher knows the ID of its message before a subscriber of the same pr
   await subscription.close();
 });
 
-test('a message waits for the reply of its publish and no longer: a pull, a save and the counts see it at once', async (t) => {
+test('a published message is visible to Pull and stats() as soon as Publish returns', async (t) => {
   const { server, create, publish, pull } = await testServer(t, manualClock());
   await create('orders', 'billing');
   for (let round = 0; round < 50; round += 1) {

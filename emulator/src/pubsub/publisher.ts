@@ -1,4 +1,4 @@
-/** The methods of google.pubsub.v1.Publisher that this server carries out. */
+/** The supported methods of google.pubsub.v1.Publisher. */
 import type { ServerUnaryCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { AfterReply } from '../edge/after-reply.ts';
 import { invalidArgument } from '../edge/status.ts';
@@ -77,7 +77,7 @@ export function publisherMethods(
         topic,
         stamped(registry.schemas, schemaSettings, messages),
       );
-      // Programs compare what they receive with the ID in the reply: the message must not come before it.
+      // Deliver after the response is sent, because programs match received messages against the ID from that response.
       afterReply(call.getPeer(), deliver);
       return { messageIds };
     }),

@@ -1,7 +1,7 @@
 /**
- * One unary Pull: answers at once with what is ready, otherwise waits a little for a first message.
- * A call that is cancelled takes nothing with it: while it waits it leaves the queue, and what is handed to it
- * after it was cancelled goes back as if it had never been delivered.
+ * Implements unary Pull. It returns the available messages immediately, or waits briefly for a first message. A
+ * cancelled call consumes no messages: it stops waiting, and any message assigned to it is returned as if never
+ * delivered.
  */
 import type { Clock } from '../clock.ts';
 import { invalidArgument } from '../edge/status.ts';
@@ -18,13 +18,17 @@ export type PullCall = Readonly<{
   onCancelled(act: () => void): void;
 }>;
 
-/** Short, so that a loop over an empty subscription stays lively; the service does not promise a length. */
+/**
+ * Kept short so that a polling loop on an empty subscription stays responsive. The service guarantees no particular
+ * wait.
+ */
 const LONG_POLL_MS = 1000;
-/** The service's own ceiling: larger numbers are accepted and answered with fewer. */
+/** The service's own maximum. A larger `max_messages` is accepted but capped. */
 export const MAX_MESSAGES = 1000;
 /**
- * Of data and attributes, one larger message aside. A gRPC client takes 4 MiB unless configured otherwise, and Google's
- * clients configure theirs only for the real service; the rest is for IDs, times and the framing of attributes.
+ * The maximum size of the data and attributes in a response, except for a single larger message. gRPC clients accept 4
+ * MiB by default, and Google's clients only raise that limit for the real service. The remainder leaves space for IDs,
+ * timestamps and attribute framing.
  */
 export const MAX_RESPONSE_BYTES = 3_000_000;
 
@@ -60,7 +64,7 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
       },
       released() {},
     };
-    // A client waits in real time, also while the clock is frozen.
+    // The wait uses real time, so that it ends even if the clock is frozen.
     const stopWaiting = (clock.moves?.real ?? clock).after(LONG_POLL_MS, () => {
       finish();
       resolve({ receivedMessages: [] });
@@ -81,7 +85,7 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
   });
 }
 
-/** Throws FAILED_PRECONDITION for a push subscription and a detached one. */
+/** Throws FAILED_PRECONDITION for a push subscription or a detached subscription. */
 export function assertPullable(config: Subscription): void {
   assertAttached(config);
   if (config.pushConfig !== null) throw notPullable();

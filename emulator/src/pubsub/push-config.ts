@@ -1,17 +1,18 @@
-/** Where a push subscription's messages go and in which form: what may be asked for, and what is refused. */
+/** Validates and normalizes a push subscription's endpoint and message format. */
 import { urlToHttpOptions } from 'node:url';
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import { refuseSet } from './refuse.ts';
 import type { PushConfig } from './wire.ts';
 
-/** Both versions that are carried out have one format. */
+/** The attribute that selects the envelope version. Both supported versions use the same format. */
 const VERSION = 'x-goog-version';
 
 /**
- * Null is a pull subscription, which an empty endpoint means as well.
- * Throws INVALID_ARGUMENT for an endpoint that is no http(s) URL and an `oidc_token` without an account, and UNIMPLEMENTED
- * for an `oidc_token` where nothing can sign it (`signs`), and for attributes other than the envelope version that is
- * sent anyway. `version` is what it is set to when the request leaves it out: it is always returned.
+ * Validates a push config. Returns null for a pull subscription, which includes an empty endpoint. The result always
+ * has an envelope version, with `version` as the default.
+ *
+ * Throws INVALID_ARGUMENT if the endpoint is not an HTTP(S) URL or `oidc_token` has no service account. Throws
+ * UNIMPLEMENTED for an `oidc_token` if `signs` is false, and for any attribute other than a supported envelope version.
  */
 export function pushConfig(request: PushConfig | null, signs: boolean, version = 'v1'): PushConfig | null {
   if (request === null) return null;
@@ -38,10 +39,13 @@ export function pushConfig(request: PushConfig | null, signs: boolean, version =
     : { ...target, pubsubWrapper: request.pubsubWrapper ?? null };
 }
 
-/** The version of the envelope that the subscription has been configured to. */
+/** Returns the subscription's configured envelope version. */
 export const envelopeVersion = (config: PushConfig | null): string | undefined => config?.attributes[VERSION];
 
-/** Node decodes the user and the password for each request, and throws on a bad escape in them. */
+/**
+ * Uses `urlToHttpOptions` because Node decodes the user name and password on each request, and throws if they contain
+ * an invalid escape.
+ */
 function isHttpUrl(text: string): boolean {
   try {
     const { protocol } = urlToHttpOptions(new URL(text));

@@ -1,6 +1,6 @@
 /**
- * One message as the HTTP request that a push endpoint gets.
- * Formats: https://cloud.google.com/pubsub/docs/push#receive_push and https://cloud.google.com/pubsub/docs/payload-unwrapping
+ * Converts a message into the HTTP request for a push endpoint. The formats are described at
+ * https://cloud.google.com/pubsub/docs/push#receive_push and https://cloud.google.com/pubsub/docs/payload-unwrapping
  */
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { Lease } from './lease.ts';
@@ -9,11 +9,11 @@ import type { PubsubMessage, PushConfig } from './wire.ts';
 export type PushRequest = Readonly<{
   body: Buffer;
   headers: Readonly<Record<string, string>>;
-  /** What the message has and the request cannot carry, each as the end of a log line. */
+  /** One log message for each part of the message that the request cannot carry. */
   left: readonly string[];
 }>;
 
-/** Headers that frame the request or belong to one connection: an attribute must not be able to set them. */
+/** Framing and hop-by-hop headers. A message attribute must not be able to set them. */
 const FRAMING = new Set([
   'connection',
   'content-length',
@@ -44,7 +44,7 @@ function wrapped(
   subscription: string,
   deliveryAttempt: number,
 ): PushRequest {
-  // As JSON of the proto: what is empty is left out.
+  // Empty fields are omitted, as in protobuf's JSON encoding.
   const message = {
     ...(Object.keys(attributes).length > 0 && { attributes }),
     ...(data.length > 0 && { data: data.toString('base64') }),
@@ -68,7 +68,7 @@ function unwrapped(
 ): PushRequest {
   const headers = new Map<string, string>();
   const left: string[] = [];
-  /** `what` as a log line names it. */
+  /** Adds a header, or records why it was omitted. `what` describes the value in that log message. */
   const add = (what: string, name: string, value: string): void => {
     const why = noHeader(name, value) ?? (headers.has(name.toLowerCase()) ? ANOTHER_CASE : undefined);
     if (why === undefined) headers.set(name.toLowerCase(), utf8Bytes(value));
@@ -85,7 +85,7 @@ function unwrapped(
     headers.set('x-goog-pubsub-subscription-name', subscription);
     if (orderingKey !== '') add('the ordering key', 'x-goog-pubsub-ordering-key', orderingKey);
   }
-  // Without a type body parsers skip the body; an attribute may name a better one.
+  // Body parsers skip a body without a content type, so add a default unless an attribute sets the type.
   if (!headers.has('content-type')) headers.set('content-type', 'application/octet-stream');
   return { body: data, headers: framed(data, Object.fromEntries(headers)), left };
 }
@@ -99,10 +99,13 @@ const framed = (body: Buffer, headers: Record<string, string>): Record<string, s
 const METADATA = /^x-goog-pubsub-(?:message-id|publish-time|subscription-name|ordering-key)$/i;
 const ANOTHER_CASE = 'another attribute has the name in another case, which headers do not distinguish';
 
-/** Node writes each character of a header as one byte; what it is given are the bytes of UTF-8. */
+/** Node writes each header character as one byte, so pass it the UTF-8 bytes as a Latin-1 string. */
 const utf8Bytes = (value: string): string => Buffer.from(value, 'utf8').toString('latin1');
 
-/** Why this is no header (RFC 9110, section 5); undefined where it is one, and arrives as it is. */
+/**
+ * Returns the reason why the name and value cannot be sent unchanged as a header (RFC 9110, section 5), or undefined if
+ * they can.
+ */
 function noHeader(name: string, value: string): string | undefined {
   if (FRAMING.has(name.toLowerCase())) return 'a header of that name belongs to the connection';
   try {
@@ -110,7 +113,7 @@ function noHeader(name: string, value: string): string | undefined {
   } catch {
     return 'its name is no name of a header';
   }
-  // A reader of headers takes them away, and so would make one value of two.
+  // Header parsers trim whitespace, so two different values would arrive as the same value.
   if (/^[ \t]|[ \t]$/.test(value)) return 'its value begins or ends with a space or a tab';
   try {
     validateHeaderValue(name, utf8Bytes(value));

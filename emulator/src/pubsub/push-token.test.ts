@@ -10,7 +10,7 @@ import { subscriptionName, testServer, topicName, until } from './test-server.ts
 const EMAIL = 'pusher@test-project.iam.gserviceaccount.com';
 const HALF_AN_HOUR_MS = 1_800_000;
 
-/** An endpoint that acknowledges everything and remembers what authorized it. */
+/** Starts an endpoint that acknowledges every push and records its Authorization header. */
 async function endpoint(t: TestContext): Promise<Readonly<{ url: string; got: (string | undefined)[] }>> {
   const got: (string | undefined)[] = [];
   const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -30,7 +30,7 @@ async function start(t: TestContext) {
   const clock = manualClock(Date.UTC(2030, 0, 1));
   const signer = identity(clock);
   const running = await testServer(t, clock, signer);
-  /** The claims, after the signature was checked against the published key. */
+  /** Verifies the token's signature with the published key and returns its claims. */
   const claims = (authorization = ''): Record<string, unknown> => {
     const [header = '', payload = '', signature = ''] = authorization.replace(/^Bearer /, '').split('.');
     const key = createPublicKey({ key: signer.jwks().keys[0] ?? {}, format: 'jwk' });
@@ -41,7 +41,7 @@ async function start(t: TestContext) {
   return { ...running, clock, claims, ...(await endpoint(t)) };
 }
 
-test('a push carries a token for its service account and audience, which the real client configures', async (t) => {
+test('a push carries an OIDC token for the configured service account and audience', async (t) => {
   const { pubsub, clock, claims, url, got } = await start(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription('orders-sub', {
@@ -56,7 +56,7 @@ test('a push carries a token for its service account and audience, which the rea
   assert.deepEqual([iat, exp], [clock.now() / 1000, clock.now() / 1000 + 3600]);
 });
 
-test('without an audience it is the endpoint, also when the configuration is changed later', async (t) => {
+test('the token audience defaults to the push endpoint, and removing oidcToken stops sending tokens', async (t) => {
   const { call, create, publish, claims, url, got } = await start(t);
   await create('orders', 'orders-sub');
   const pushConfig = { pushEndpoint: url, oidcToken: { serviceAccountEmail: EMAIL } };
@@ -71,7 +71,7 @@ test('without an audience it is the endpoint, also when the configuration is cha
   assert.equal(got[1], undefined);
 });
 
-test('a token serves many pushes, and is renewed long before it expires', async (t) => {
+test('a push token is reused for 30 minutes and then renewed', async (t) => {
   const { create, publish, claims, clock, url, got } = await start(t);
   const oidcToken = { serviceAccountEmail: EMAIL };
   await create('orders', 'orders-sub', { pushConfig: { pushEndpoint: url, oidcToken } });
@@ -90,7 +90,7 @@ test('a token serves many pushes, and is renewed long before it expires', async 
   assert.equal(claims(next)['iat'], clock.now() / 1000);
 });
 
-test('an attribute of an unwrapped message cannot take the place of the token', async (t) => {
+test('an Authorization attribute on an unwrapped message cannot replace the OIDC token', async (t) => {
   const { create, publish, claims, url, got } = await start(t);
   const oidcToken = { serviceAccountEmail: EMAIL };
   const pushConfig = { pushEndpoint: url, noWrapper: { writeMetadata: true }, oidcToken };
@@ -100,7 +100,7 @@ test('an attribute of an unwrapped message cannot take the place of the token', 
   assert.equal(claims(got[0])['email'], EMAIL);
 });
 
-test('refuses a token without an account, and any token where the server has no key', async (t) => {
+test('oidcToken is rejected if it has no service account or the server has no signing key', async (t) => {
   const { call, create } = await start(t);
   await create('orders', 'first');
   const pushConfig = { pushEndpoint: 'http://127.0.0.1:1/', oidcToken: { audience: 'https://me' } };

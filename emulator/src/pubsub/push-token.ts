@@ -1,6 +1,6 @@
 /**
- * The OIDC token that authenticated pushes carry. As in the service one token serves many pushes, so that a push does
- * not cost a signature: each is used for half of its hour at most, so that what arrives is never about to expire.
+ * The OIDC token for authenticated pushes. As in the real service, one token is reused for many pushes, which avoids a
+ * signature per push. A token is used for at most half of its one-hour lifetime, so it never arrives close to expiry.
  * https://cloud.google.com/pubsub/docs/authenticate-push-subscriptions
  */
 import type { Clock } from '../clock.ts';
@@ -9,7 +9,10 @@ import type { PushConfig } from './wire.ts';
 
 const REUSED_MS = 30 * 60 * 1000;
 
-/** What to add to the headers of a push that is sent now: nothing unless the configuration asks for a token. */
+/**
+ * Returns a function that gives the authorization header for a push. It gives no header if the configuration has no
+ * OIDC token.
+ */
 export function pushToken(
   clock: Clock,
   { oidcToken, pushEndpoint }: PushConfig,

@@ -12,7 +12,7 @@ type Pushed = Readonly<{ headers: IncomingHttpHeaders; body: Buffer; url: string
 type Envelope = { message: Record<string, unknown>; subscription: string; deliveryAttempt?: number };
 type Answer = (pushed: Pushed, response: ServerResponse) => void;
 
-/** A push endpoint that remembers what it got; `text` is the data of a wrapped message. */
+/** Starts a push endpoint that records its requests. `text` is the decoded data of a wrapped message. */
 async function endpoint(
   t: TestContext,
   answer: Answer = (_, response) => void response.writeHead(204).end(),
@@ -45,7 +45,7 @@ const status =
   (_, response) =>
     void response.writeHead(code).end();
 
-test('pushes the wrapped form, with every field that the message has and none that it has not', async (t) => {
+test("a wrapped push contains the message's fields and omits empty fields", async (t) => {
   const clock = manualClock(Date.UTC(2030, 0, 2, 3, 4, 5, 678));
   const running = await testServer(t, clock);
   const { url, got } = await endpoint(t);
@@ -82,7 +82,7 @@ test('pushes the wrapped form, with every field that the message has and none th
   await until(() => running.server.stats().outstanding === 0);
 });
 
-test('pushes the unwrapped form, attributes as headers where they are legal ones', async (t) => {
+test('an unwrapped push sends attributes as headers and skips those that are not valid headers', async (t) => {
   const running = await testServer(t);
   const { url, got } = await endpoint(t);
   const pushConfig = { pushEndpoint: url, noWrapper: { writeMetadata: true } };
@@ -111,12 +111,12 @@ test('pushes the unwrapped form, attributes as headers where they are legal ones
   assert.equal(headers['x-goog-pubsub-subscription-name'], subscriptionName(SUB));
   assert.equal(headers['x-goog-pubsub-ordering-key'], 'key');
   assert.equal(headers['content-length'], '3');
-  // The bytes of UTF-8, which Node reads as characters of Latin-1.
+  // The header holds UTF-8 bytes, which Node decodes as Latin-1.
   assert.equal(Buffer.from(String(headers['greek']), 'latin1').toString(), 'λ');
   for (const left of ['not legal', 'line', 'b', 'transfer-encoding']) assert.ok(!(left in headers), left);
 });
 
-test('without metadata pushes the body alone', async (t) => {
+test('an unwrapped push without writeMetadata sends no attribute or metadata headers', async (t) => {
   const running = await testServer(t);
   const { url, got } = await endpoint(t);
   await running.create('orders', SUB, { pushConfig: { pushEndpoint: url, noWrapper: {} } });
@@ -133,7 +133,7 @@ test('without metadata pushes the body alone', async (t) => {
   );
 });
 
-test('takes 102, 200, 201, 202 and 204 for acknowledgements and nothing else', async (t) => {
+test('only the statuses 102, 200, 201, 202 and 204 acknowledge a push', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const codes = [200, 201, 202, 204, 102, 203, 301, 400, 404, 429, 500, 503];
@@ -155,7 +155,7 @@ test('takes 102, 200, 201, 202 and 204 for acknowledgements and nothing else', a
   );
 });
 
-test('backs off from 100 ms, doubling, when there is no retry policy', async (t) => {
+test('without a retry policy, the push backoff starts at 100 ms and doubles', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const { url, got } = await endpoint(t, status(500));
@@ -170,7 +170,7 @@ test('backs off from 100 ms, doubling, when there is no retry policy', async (t)
   await until(() => got.length === 6);
 });
 
-test('follows the retry policy and counts attempts up to the dead letter', async (t) => {
+test('a failing push follows the retry policy and is dead-lettered after the last attempt', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const { url, got } = await endpoint(t, status(500));
@@ -192,7 +192,7 @@ test('follows the retry policy and counts attempts up to the dead letter', async
   assert.equal(texts(await running.pull('dead-sub')), 'a');
 });
 
-test('aborts a request that outlives the ack deadline, and pushes again', async (t) => {
+test('a push that exceeds the ack deadline is aborted and retried', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   let aborted = 0;
@@ -214,7 +214,7 @@ test('aborts a request that outlives the ack deadline, and pushes again', async 
   assert.equal(running.server.stats().backlog, 0);
 });
 
-test('a connection that breaks is a nack, and a new endpoint at the address gets the message', async (t) => {
+test('a push is retried if its connection breaks', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const { url, got } = await endpoint(t, (_, response) =>
@@ -228,7 +228,7 @@ test('a connection that breaks is a nack, and a new endpoint at the address gets
   assert.match(running.log.join(), /push of \d+ to .* failed: /);
 });
 
-test('has a hundred requests in flight at once, and one of each ordering key', async (t) => {
+test('100 pushes can be in flight at once, but only one per ordering key', async (t) => {
   const running = await testServer(t);
   const open: ServerResponse[] = [];
   const { url, got } = await endpoint(t, (_, response) => void open.push(response));
@@ -255,7 +255,7 @@ test('has a hundred requests in flight at once, and one of each ordering key', a
   await until(() => running.server.stats().outstanding === 0);
 });
 
-test('retries a failed message of a key before the next one', async (t) => {
+test('a failed push is retried before the next message with the same ordering key is sent', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const { url, got } = await endpoint(t, ({ text }, response) => {
@@ -273,7 +273,7 @@ test('retries a failed message of a key before the next one', async (t) => {
   assert.equal(got.map(({ text }) => text).join(), 'a1,a2,a2,a2,a3');
 });
 
-test('does not hammer an endpoint that is down with a long backlog', async (t) => {
+test('pushes to an endpoint that is down are rate limited, even with a large backlog', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const { url, close, server } = await endpoint(t);
@@ -291,7 +291,7 @@ test('does not hammer an endpoint that is down with a long backlog', async (t) =
   assert.ok(running.log.length - first <= 10, `${running.log.length - first} attempts in the next second`);
 });
 
-test('turns from pull to push and back', async (t) => {
+test('modifyPushConfig switches a subscription from pull to push and back', async (t) => {
   const running = await testServer(t);
   const { url, got } = await endpoint(t);
   const { pubsub } = running;
@@ -309,7 +309,7 @@ test('turns from pull to push and back', async (t) => {
   assert.equal(got.length, 1);
 });
 
-test('refuses an endpoint whose password has a bad escape', async (t) => {
+test('CreateSubscription rejects a push endpoint with an invalid escape in its password', async (t) => {
   const { create } = await testServer(t);
   const pushConfig = { pushEndpoint: 'http://user:100%@127.0.0.1:9/' };
   await assert.rejects(create('orders', SUB, { pushConfig }), { code: 3 });

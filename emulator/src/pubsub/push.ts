@@ -1,10 +1,10 @@
 /**
- * The push consumer of a subscription: one HTTP request for each delivery. A success status in time is the
- * acknowledgement; everything else, a broken connection included, is a nack. A request that outlives its
- * ack deadline is aborted. Of one ordering key one message is in flight.
+ * The push consumer of a subscription, which sends one HTTP request per delivery. A success status within the ack
+ * deadline is an ack. Anything else, including a broken connection, is a nack. A request that exceeds the deadline is
+ * aborted. At most one message per ordering key is in flight.
  *
- * A failed message backs off by itself. An endpoint that fails again and again also gets fewer requests at a
- * time, and in the end one in a while, so that a long backlog does not hammer an endpoint that is down.
+ * Each failed message has its own backoff. Repeated failures also reduce the concurrency, down to one request per
+ * interval, so that a large backlog does not flood an endpoint that is down.
  */
 import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -22,18 +22,20 @@ import { pushToken } from './push-token.ts';
 import type { PushConfig, Subscription } from './wire.ts';
 
 export type Push = Readonly<{
-  /** Requests that are not answered yet. */
+  /** Counts the requests that are waiting for a response. */
   inFlight(): number;
-  /** Starts no more requests; those in flight still settle their messages. */
+  /** Stops sending new requests. Requests in flight still settle their messages. */
   stop(): void;
-  /** Drops the requests in flight as well, without settling anything. */
+  /** Like `stop`, but also aborts the requests in flight without settling their messages. */
   abort(): void;
 }>;
 
 /** https://cloud.google.com/pubsub/docs/push#receive_push */
 const SUCCESS = new Set([102, 200, 201, 202, 204]);
 const MAX_IN_FLIGHT = 256;
-/** Failures in a row after which an endpoint counts as down, and how often it is tried then. */
+/**
+ * The number of consecutive failures after which an endpoint counts as down, and the retry interval while it is down.
+ */
 const DOWN_AFTER = 20;
 const DOWN_GAP_MS = 100;
 
@@ -94,7 +96,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   const send = (lease: Lease): void => {
     const settle = ({ success, why }: Answer): void => {
       if (!inFlight.has(lease)) return;
-      // Before the message is settled, because settling delivers the next one.
+      // Remove the request before settling the message, because settling delivers the next message.
       inFlight.delete(lease);
       if (success) succeeded();
       else failed(lease, why);
@@ -105,7 +107,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     const { body, headers, left } = pushRequest(lease, config, subscription().name);
     const { message, failures } = lease.entry;
     if (failures === 0) for (const what of left) log(`push of ${message.messageId}: ${what}`);
-    // Last, so that no attribute of a message can take its place.
+    // Add the token last, so that no message attribute can replace it.
     const request = { body, headers: { ...headers, ...token() } };
     const sent = requests.send(
       subscription().name,
@@ -167,7 +169,9 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
 
 type Answer = Readonly<{ success: boolean; why: string }>;
 
-/** Neither settles before this returns, as `outgoing` wants it. */
+/**
+ * Reports a failure without sending a request. Like `post`, it calls `settle` asynchronously, as `outgoing` requires.
+ */
 function unsent(why: string, settle: (answer: Answer) => void): Abort {
   queueMicrotask(() => settle({ success: false, why }));
   return () => undefined;
@@ -182,7 +186,7 @@ function post(
 ): Abort {
   const start = url.protocol === 'https:' ? httpsRequest : httpRequest;
   const request = start(url, { method: 'POST', agent, headers });
-  // 102 Processing comes as an interim answer; the service counts it as an acknowledgement.
+  // 102 Processing arrives as an informational response. The service counts it as an ack.
   request.on('information', ({ statusCode }) => {
     if (SUCCESS.has(statusCode)) settle({ success: true, why: '' });
   });

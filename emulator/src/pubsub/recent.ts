@@ -1,29 +1,29 @@
 /**
- * The deliveries that ended last, for a person who looks at the server: Pub/Sub itself keeps nothing of what is
- * acknowledged. At most 200 of them, and 4 MB of messages; what is older is gone.
+ * Keeps the most recently finished deliveries for inspection, because Pub/Sub itself discards acknowledged messages. It
+ * holds at most 200 deliveries and 4 MB of messages, and drops the oldest.
  */
 import type { PubsubMessage } from './wire.ts';
 
 export type Ended = Readonly<{
-  /** The full name. */
+  /** The subscription's full resource name. */
   subscription: string;
   message: PubsubMessage;
   publishTimeMs: number;
-  /** By the server's clock, milliseconds since the epoch. */
+  /** When the delivery finished, in milliseconds since the epoch on the server's clock. */
   endedMs: number;
   how: 'acknowledged' | 'dead-lettered';
   by: 'stream' | 'pull' | 'push';
-  /** Deliveries before the last one. */
+  /** The number of failed deliveries before the final delivery. */
   failures: number;
 }>;
 
-/** Of all messages of a subscription that have ended: how many were acknowledged, and their deliveries that failed. */
+/** Totals over a subscription's finished messages: the number of acks and the number of failed deliveries. */
 export type Totals = Readonly<{ acks: number; failures: number }>;
 
 export type Recent = Readonly<{
   totals(subscription: string): Totals;
   add(ended: Ended, bytes: number): void;
-  /** The latest comes first. */
+  /** Returns the deliveries, newest first. */
   all(): readonly Ended[];
   clear(): void;
 }>;
@@ -46,7 +46,7 @@ export function recent(): Recent {
       });
       kept.push({ ended, bytes });
       total += bytes;
-      // The latest stays, however large it is.
+      // Always keep the newest delivery, even if it exceeds the size limit.
       while (kept.length > MOST || (total > MOST_BYTES && kept.length > 1)) total -= kept.shift()?.bytes ?? 0;
     },
     all: () => kept.map(({ ended }) => ended).toReversed(),

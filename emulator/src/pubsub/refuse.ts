@@ -1,9 +1,9 @@
-/** Options that this server does not carry out are refused by name, never accepted and then ignored. */
+/** Rejects unsupported options with an error that names them, so that no option is silently ignored. */
 import { camelCase, snakeCase } from '../edge/proto-json.ts';
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { FieldMask } from './wire.ts';
 
-/** Throws UNIMPLEMENTED that names the first of `fields` (camel case) that the request sets. */
+/** Throws UNIMPLEMENTED for the first of `fields` (in camel case) that the request sets. */
 export function refuseSet(resource: string, message: object, fields: readonly string[]): void {
   for (const [field, value] of Object.entries(message)) {
     if (fields.includes(field) && isSet(value)) {
@@ -15,14 +15,14 @@ export function refuseSet(resource: string, message: object, fields: readonly st
 function isSet(value: unknown): boolean {
   if (value === null || value === undefined || value === false || value === '' || value === 0) return false;
   if (Array.isArray(value)) return value.length > 0;
-  // An unset message arrives as null, an unset map as an object without entries: an empty message counts as unset.
+  // An unset message is null and an unset map is an empty object, so an empty message also counts as unset.
   if (typeof value === 'object') return Object.keys(value).length > 0;
   return true;
 }
 
 /**
- * The paths of an update mask in camel case. Throws INVALID_ARGUMENT for none, and for paths into a field that is none of
- * `open`.
+ * Returns the update mask's paths in camel case. Throws INVALID_ARGUMENT if the mask is empty, or has a nested path in
+ * a field that is not listed in `open`.
  */
 export function maskedFields(
   mask: FieldMask | null,

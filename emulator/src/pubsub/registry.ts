@@ -1,7 +1,7 @@
 /**
- * All topics and subscriptions, in memory. A message published to a topic is copied to each subscription that
- * exists at that moment; a topic without subscriptions keeps nothing. A subscription outlives its topic. One that has
- * expired is deleted before anything else is done with it.
+ * Holds all topics and subscriptions in memory. A published message is copied to each subscription that exists at that
+ * moment, so a topic without subscriptions keeps no backlog. A subscription outlives its topic. An expired subscription
+ * is deleted before any other operation on it.
  */
 import { randomBytes } from 'node:crypto';
 import { createPolicies, type Policies } from '../iam/policies.ts';
@@ -30,50 +30,53 @@ import {
 export type Registry = Readonly<{
   /** Whether pushes can carry OIDC tokens. */
   signs: boolean;
-  /** `retained`: what it has retained already. */
+  /** `retained` holds the messages that the topic starts with, for example from a saved state. */
   createTopic(topic: Topic, retained?: Set<Stored>): Topic;
-  /** These throw NOT_FOUND, or INVALID_ARGUMENT for a name that cannot be. */
+  /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   topic(name: string): Topic;
   replaceTopic(topic: Topic): Topic;
   deleteTopic(name: string): void;
   subscription(name: string): SubscriptionState;
-  /** Undefined where there is none. */
+  /** Returns undefined if the subscription does not exist. */
   find(name: string): SubscriptionState | undefined;
   deleteSubscription(name: string): void;
-  /** Drops the backlog and ends deliveries for good; the topic no longer knows the subscription. */
+  /** Drops the backlog, stops deliveries permanently and removes the subscription from its topic. */
   detachSubscription(name: string): void;
-  /** What the topic itself is configured to retain: null once it is deleted. */
+  /** Returns the topic's message retention, or null if the topic was deleted. */
   topicRetention(topic: string): Duration | null;
-  /** What the topic itself retains: nothing once it is deleted. */
+  /** Returns the messages that the topic retains, or none if the topic was deleted. */
   retained(topic: string): readonly Stored[];
   snapshots: Snapshots;
-  /** Schemas and revisions are deleted by the two below, which tell the topics. */
+  /** Delete schemas and revisions with the two methods below, which also update the affected topics. */
   schemas: Omit<Schemas, 'remove' | 'removeRevision'>;
   deleteSchema(name: string): void;
   deleteSchemaRevision(reference: string): Schema;
   topicSubscriptions(topic: string): readonly string[];
-  /** Nothing of it is delivered before `deliver` is called. */
+  /** Stores the messages. They are not delivered until the result's `deliver` is called. */
   publish(topic: string, messages: readonly PubsubMessage[]): Published;
   messageIds: MessageIds;
   createSubscription(config: Subscription): Subscription;
-  /** Builds a subscription that the registry does not hold yet. The result adds it. */
+  /** Builds a subscription from saved state. Returns a function that adds it to the registry. */
   prepareSubscription(saved: SavedSubscription): Steps<() => void>;
   replaceSubscription(config: Subscription): Subscription;
   policies: Policies;
-  /** What stands for a resource of any kind, for its policy. Throws as above. */
+  /**
+   * Returns the object that a resource's IAM policy is attached to. Throws NOT_FOUND, or INVALID_ARGUMENT for a
+   * malformed name.
+   */
   resource(name: string): Readonly<{ collection: Collection; holder: object }>;
-  /** Whether there is such a resource of any kind. */
+  /** Whether a topic, subscription, schema or snapshot has this name. */
   exists(name: string): boolean;
   topicNames(): Iterable<string>;
   subscriptionNames(): Iterable<string>;
   states(): Iterable<SubscriptionState>;
-  /** The deliveries that ended last. */
+  /** The most recently finished deliveries. */
   recent: Recent;
-  /** Ends all open calls with the error, aborts pushes, stops all timers; holds nothing any more. */
+  /** Fails all open calls with the error, aborts pushes, stops all timers and removes every resource. */
   clear(error: Error): void;
 }>;
 
-/** With what it had not acknowledged, what it retains of the rest, and for how long it had not been used. */
+/** A subscription's saved state: its unacknowledged messages, its retained acknowledged messages and its idle time. */
 export type SavedSubscription = Readonly<{
   config: Subscription;
   unacked: readonly Unacked[];
@@ -81,7 +84,7 @@ export type SavedSubscription = Readonly<{
   idleMs: number;
 }>;
 
-/** The message IDs, and what delivers the messages to the consumers that wait for them. */
+/** The IDs of the published messages, and a function that delivers the messages to waiting consumers. */
 type Published = Readonly<{ messageIds: readonly string[]; deliver(): void }>;
 
 type TopicState = { topic: Topic; readonly subscriptions: Set<Held>; readonly log: Retained };
@@ -114,7 +117,7 @@ export function createRegistry({
     dropHeld(state, resourceNotFound(name));
   };
   const lives = (state: Held): boolean => {
-    // One that is no longer held has nothing left that could expire.
+    // A subscription that was already removed cannot expire again.
     if (!state.expiration.isOver() || subscriptions.get(state.current.name) !== state) return true;
     remove(state);
     log(`${state.current.name} has expired: it was not used for the time of its expiration policy`);
@@ -142,7 +145,7 @@ export function createRegistry({
     const living = [...targets].filter(lives);
     for (const { delivery, matches } of living) {
       for (const one of stored) {
-        // What does not match counts as acknowledged: it is never in the backlog.
+        // A message that does not match the filter counts as acknowledged and never enters the backlog.
         if (matches(one.message.attributes)) delivery.enqueue(one);
       }
     }
@@ -246,7 +249,7 @@ export function createRegistry({
       return () => {
         state.expiration.restore(idleMs);
         subscriptions.set(config.name, state);
-        // A detached one goes on naming its topic, which does not know it any more.
+        // A detached subscription still names its topic, but the topic no longer lists it.
         if (!config.detached) topics.get(config.topic)?.subscriptions.add(state);
         setPush(ports, state);
       };
@@ -254,7 +257,7 @@ export function createRegistry({
     replaceSubscription(config) {
       const state = held(config.name);
       const pushChanged = state.current.pushConfig !== config.pushConfig;
-      // By the policy of before: by a shorter one it might have expired.
+      // Record the activity under the old policy, because a shorter new ttl might make the subscription expire at once.
       state.expiration.used();
       state.current = config;
       if (config.pushConfig !== null) endCalls(state, notPullable());

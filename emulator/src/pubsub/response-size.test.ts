@@ -4,13 +4,13 @@ import { subscriptionName, testServer, until } from './test-server.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
 import type { StreamingPullResponse } from './wire.ts';
 
-/** What a gRPC client takes by default, as Google's Python client with PUBSUB_EMULATOR_HOST. */
+/** A gRPC client's default receive limit, which Google's Python client uses with PUBSUB_EMULATOR_HOST. */
 const CLIENT_LIMIT_BYTES = 4 * 1024 * 1024;
 
 const SUB = 'orders-sub';
 const { Pull, StreamingPull } = pubsubServiceDefinitions().subscriber;
 const attributes = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`k${index}`, '']));
-/** Shapes whose framing or whose bytes are large. */
+/** Messages that are large because of their framing or because of their data. */
 const SHAPES = {
   'many attributes': { count: 700, message: { attributes, data: Buffer.alloc(7_000) } },
   'large data': { count: 6, message: { data: Buffer.alloc(1_000_000) } },
@@ -21,7 +21,7 @@ for (const [shape, { message, count }] of Object.entries(SHAPES)) {
     const what = `${shape}${orderingKey === '' ? '' : ' of one ordering key'}`;
     const messages = Array.from({ length: count }, () => ({ ...message, orderingKey }));
 
-    test(`a pull of ${what} fits into a client with default limits`, async (t) => {
+    test(`a Pull response with ${what} fits within the default gRPC size limit`, async (t) => {
       const { create, publish, call, server } = await testServer(t);
       await create('orders', SUB, { enableMessageOrdering: true });
       await publish('orders', ...messages);
@@ -32,7 +32,7 @@ for (const [shape, { message, count }] of Object.entries(SHAPES)) {
       assert.equal(server.stats().outstanding, answer.receivedMessages.length);
     });
 
-    test(`the responses of a stream of ${what} fit too`, async (t) => {
+    test(`StreamingPull responses with ${what} fit within the default gRPC size limit`, async (t) => {
       const { create, publish, stream: start, server } = await testServer(t);
       await create('orders', SUB, { enableMessageOrdering: true });
       await publish('orders', ...messages);
@@ -54,7 +54,7 @@ for (const [shape, { message, count }] of Object.entries(SHAPES)) {
   }
 }
 
-test('a run of one ordering key is cut at a thousand messages for a client without limits', async (t) => {
+test('a stream without flow control gets at most 1,000 messages of one ordering key per response', async (t) => {
   const { create, publish, stream: start } = await testServer(t);
   await create('orders', SUB, { enableMessageOrdering: true });
   const messages = Array.from({ length: 600 }, () => ({ data: Buffer.from('x'), orderingKey: 'key' }));

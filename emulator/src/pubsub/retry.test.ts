@@ -8,7 +8,7 @@ const SUB = 'orders-sub';
 const data = Buffer.from('a');
 const DEAD = { deadLetterPolicy: { deadLetterTopic: topicName('dead'), maxDeliveryAttempts: 5 } };
 
-/** Milliseconds, in whole seconds, until the message can be pulled again. */
+/** Advances the clock until the message can be pulled, nacks it, and returns the number of seconds waited. */
 async function waitFor(running: TestServer, clock: ManualClock): Promise<number> {
   for (let waited = 0; waited <= 700; waited += 1) {
     const [again] = await running.pull(SUB);
@@ -32,7 +32,7 @@ test('the retry policy doubles the backoff from the first redelivery on, up to i
   assert.deepEqual(waits, [0, 2, 4, 8, 12, 12]);
 });
 
-test('the backoff holds after an expired deadline too, and fractions of seconds count', async (t) => {
+test('the retry backoff also applies after an expired ack deadline, with sub-second precision', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const retryPolicy = { minimumBackoff: { nanos: 500_000_000 }, maximumBackoff: { seconds: 1 } };
@@ -45,7 +45,7 @@ test('the backoff holds after an expired deadline too, and fractions of seconds 
   assert.equal(texts(await running.pull(SUB)), 'a');
 });
 
-test('one message that backs off does not hold up the others', async (t) => {
+test('a message in backoff does not block other messages', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB, { retryPolicy: {} });
@@ -56,7 +56,7 @@ test('one message that backs off does not hold up the others', async (t) => {
   assert.equal(running.server.stats().backlog, 1);
 });
 
-test('counts delivery attempts from 1 with a dead-letter policy, and leaves them 0 without', async (t) => {
+test('deliveryAttempt counts from 1 with a dead-letter policy and is 0 without a policy', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.call('CreateTopic', { name: topicName('dead') });
@@ -77,7 +77,7 @@ test('counts delivery attempts from 1 with a dead-letter policy, and leaves them
   assert.equal((await running.pull('plain-sub'))[0]?.deliveryAttempt, 0);
 });
 
-test('forwards to the dead-letter topic after the last attempt, with where it came from', async (t) => {
+test('after the last attempt, a message goes to the dead-letter topic with source attributes', async (t) => {
   const clock = manualClock(Date.UTC(2030, 4, 6, 7, 8, 9, 10));
   const running = await testServer(t, clock);
   await running.call('CreateTopic', { name: topicName('dead') });
@@ -106,7 +106,7 @@ test('forwards to the dead-letter topic after the last attempt, with where it ca
   assert.equal(running.server.stats().backlog, 0);
 });
 
-test('a message stays while its dead-letter topic does not exist', async (t) => {
+test('a message stays in its subscription while the dead-letter topic does not exist', async (t) => {
   const running = await testServer(t, manualClock());
   await running.call('CreateTopic', { name: topicName('dead') });
   await running.create('orders', SUB, DEAD);
@@ -123,7 +123,7 @@ test('a message stays while its dead-letter topic does not exist', async (t) => 
   assert.equal(texts(await running.pull('dead-sub')), 'a');
 });
 
-test('a policy that is added later counts from then on, one that is removed stops counting', async (t) => {
+test('delivery attempts are counted only while the subscription has a dead-letter policy', async (t) => {
   const running = await testServer(t, manualClock());
   await running.call('CreateTopic', { name: topicName('dead') });
   await running.create('orders', SUB);
@@ -139,7 +139,7 @@ test('a policy that is added later counts from then on, one that is removed stop
   assert.equal((await running.pull(SUB))[0]?.deliveryAttempt, 0);
 });
 
-test('the real client sees the delivery attempts and the dead letter', async (t) => {
+test('the Node client sees each delivery attempt and then receives the dead letter', async (t) => {
   const { pubsub } = await testServer(t);
   const [dead] = await pubsub.createTopic('dead');
   const [deadSubscription] = await dead.createSubscription('dead-sub');

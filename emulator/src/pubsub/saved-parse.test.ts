@@ -32,7 +32,7 @@ const PLAIN = {
   enableExactlyOnceDelivery: false,
 } as const satisfies Subscription;
 
-/** Any key, also those that mean something to JavaScript. */
+/** Any key, including names with a special meaning in JavaScript. */
 const key = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('__proto__', 'constructor', 'toString'));
 const published = fc.record({
   data: fc.uint8Array({ maxLength: 300 }).map((data) => Buffer.from(data)),
@@ -40,7 +40,7 @@ const published = fc.record({
   orderingKey: fc.oneof(fc.constant(''), key),
 });
 
-test('messages of any content come back from JSON as they were, in their order', () => {
+test('arbitrary messages survive a save and load unchanged and in order', () => {
   fc.assert(
     fc.property(fc.array(published, { maxLength: 20 }), (messages) => {
       const first = registry();
@@ -167,7 +167,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: string])[] = [
 ];
 
 for (const [saved, says] of REFUSED) {
-  test(`refuses with one line that names the place, and changes nothing: ${says.slice(0, 60)}`, () => {
+  test(`load rejects an invalid state and changes nothing: ${says.slice(0, 60)}`, () => {
     const held = registry();
     runAtOnce(
       preparePubsub(held, { ...sub({ unacknowledged: [{ messageId: '7', failures: 2 }] }), messages }),
@@ -180,7 +180,7 @@ for (const [saved, says] of REFUSED) {
   });
 }
 
-test('what a person wrote by hand is enough: what is left out has its default', () => {
+test('load accepts a minimal state and fills in defaults for omitted fields', () => {
   const held = registry();
   runAtOnce(
     preparePubsub(held, {
@@ -206,7 +206,7 @@ test('what a person wrote by hand is enough: what is left out has its default', 
   assert.ok(BigInt(id!) > 99n);
 });
 
-test('message IDs go on above those that were saved and those that are loaded', () => {
+test('after a load, new message IDs are higher than all saved and previously issued IDs', () => {
   const held = registry();
   const publish = () => {
     const content = {

@@ -1,6 +1,6 @@
 /**
- * Reads the saved state of the Pub/Sub server (see saved.ts for its form), before anything of it takes effect.
- * Throws an error of one line that names the place for whatever the server could not have held.
+ * Parses and validates a saved Pub/Sub state before any of it takes effect (see saved.ts for the format). For invalid
+ * data, throws a one-line error that gives the location.
  */
 import type { Policy } from '../iam/policy.ts';
 import { readPolicy } from '../iam/saved-policy.ts';
@@ -35,10 +35,10 @@ export type ParsedPubsub = Readonly<{
   nextMessageId: string;
 }>;
 
-/** Any legal name will do where a topic is gone: the checks of a new subscription want one. */
+/** Stands in for a deleted topic, because subscription validation requires a valid topic name. */
 const SOME_TOPIC = 'projects/p/topics/deleted';
 
-/** `signs`: whether this server can sign the tokens of pushes. */
+/** `signs` is true if this server can sign push tokens. */
 export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub> {
   const state = stateReader()(saved, 'pubsub');
   for (const kind of ['topics', 'subscriptions', 'schemas', 'snapshots'] as const) {
@@ -85,7 +85,7 @@ export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub
   const subscriptions = yield* mapSteps(state.subscriptions, function* (subscription, index) {
     const { unacknowledged, acknowledged, idle, ...given } = subscription;
     const place = `pubsub.subscriptions[${index}]`;
-    // A detached one may name a topic that was deleted since.
+    // A detached subscription may name a topic that has since been deleted.
     if (!given.detached) assertTopic(given.topic, place);
     const config = subscriptionOf(given, place, signs);
     const unacked: Unacked[] = [];

@@ -1,6 +1,7 @@
 /**
- * Pushes over real sockets, saved and loaded at random moments: with requests in flight, answered and lost. Every message
- * comes, those of a key in order, and none again that was acknowledged when the state was saved.
+ * Pushes over real sockets while the state is saved and loaded at random moments, with requests that succeed, fail or
+ * hang. Every message must arrive, in order per key. A message that was acknowledged before a save must not be
+ * redelivered.
  */
 import assert from 'node:assert/strict';
 import { createServer, type ServerResponse } from 'node:http';
@@ -37,10 +38,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant('pass' as const), ms: fc.constantFrom(500, 1_000, 10_000) }),
   fc.record({ kind: fc.constant('reload' as const), laterMs: fc.constantFrom(0, 5_000) }),
 );
-/** What the endpoint does with its n-th request. */
+/** The endpoint's behavior for each successive request. */
 const answers = fc.array(fc.constantFrom('ok', 'ok', 'fail', 'hang'), { minLength: 1, maxLength: 8 });
 
-test('property: pushes that a save cuts off come again, in order, and what was acknowledged does not', async (t) => {
+test('property: save and load redeliver interrupted pushes in order, but not acknowledged pushes', async (t) => {
   let onPush = (_text: string, _key: string, response: ServerResponse): void => void response.end();
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     const chunks: Buffer[] = [];
@@ -132,7 +133,7 @@ test('property: pushes that a save cuts off come again, in order, and what was a
           const saved = JSON.parse(JSON.stringify(toPlain(capturePubsub(registry)))) as object;
           const left = new Set(owed());
           registry.clear(new Error('over'));
-          // A request that was on its way may have arrived: only what is behind the server's back may still come in.
+          // Let requests that are already in transit arrive before a repeated message counts as a redelivery.
           await turns(20);
           for (const { text } of published) if (!left.has(text)) over.add(text);
           clock = manualClock(clock.now() + each.laterMs);
@@ -142,7 +143,7 @@ test('property: pushes that a save cuts off come again, in order, and what was a
       }
       draining = true;
       await until(async () => {
-        // Less than the ack deadline, with turns in between in which what is sent is answered.
+        // Advance by less than the ack deadline, then yield so that the endpoint can respond.
         clock.advance(1_500);
         await turns(20);
         return owed().length === 0;

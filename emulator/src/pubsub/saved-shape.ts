@@ -1,6 +1,6 @@
 /**
- * The shape of the saved state of the Pub/Sub server (see saved.ts for its meaning): which fields there are, and of what
- * kind. What they say together is checked in saved-parse.ts.
+ * The fields and types of a saved Pub/Sub state. saved.ts describes their meaning, and saved-parse.ts checks the rules
+ * that involve several fields.
  */
 import { POLICY } from '../iam/saved-policy.ts';
 import { pubsubType } from '../edge/protos.ts';
@@ -79,7 +79,7 @@ const MESSAGE = record({
   orderingKey: optional(text, ''),
 });
 
-/** A function, because it reads the descriptors. */
+/** This is a function so that the protobuf descriptors are only read when needed. */
 export const stateReader = () =>
   record({
     topics: optional(list(topic()), []),

@@ -1,7 +1,7 @@
 /**
- * Random traffic, saved and loaded at random moments, against a model of what each subscription still owes. The server
- * that is loaded is a fresh one or the same; what was delivered and not settled is in the hands of subscribers whose ack
- * IDs are then stale.
+ * Runs random traffic with saves and loads at random moments, and compares it with a model of each subscription's
+ * undelivered messages. A state is loaded into a new server or the same server. The ack IDs of unsettled deliveries
+ * become stale after a load.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -59,7 +59,9 @@ type Message = Readonly<{ text: string; key: string; colour: string; atMs: numbe
 const NACK_MS = 50;
 
 type Lease = { message: Message; ackId: string; endsMs: number };
-/** What a subscription owes, in the order of publishing, and what subscribers hold of it. */
+/**
+ * The model of one subscription: its unacknowledged messages in publish order, and the leases that subscribers hold.
+ */
 type Owed = {
   waiting: Map<string, Message>;
   done: Message[];
@@ -90,7 +92,7 @@ function world() {
   const isOrdered = (id: string): boolean => KINDS[id]?.enableMessageOrdering === true;
   const matches = (id: string, { colour }: Message): boolean => id !== 'filtered' || colour === 'blue';
 
-  /** A nack or an expired deadline. */
+  /** Models a nack or an expired ack deadline. */
   function failed(id: string, lease: Lease): void {
     const state = of(id);
     const { message } = lease;
@@ -103,7 +105,7 @@ function world() {
       of('dead-lettered').waiting.set(text, { ...message, text, serial: serial++ });
       return;
     }
-    // What followed it in its run is taken back.
+    // Later outstanding messages with the same ordering key are revoked.
     if (isOrdered(id) && message.key !== '') {
       const back = state.leases.filter(
         (each) => each.message.key === message.key && each.message.serial > message.serial,
@@ -163,13 +165,13 @@ function world() {
     for (const [id, state] of owed) {
       const due = state.leases.filter(({ endsMs }) => endsMs <= clock.now());
       for (const lease of due.toSorted((a, b) => a.endsMs - b.endsMs)) {
-        // An earlier one of its key may have taken it back.
+        // The expiry of an earlier message with the same key may already have revoked this lease.
         if (state.leases.includes(lease)) failed(id, lease);
       }
     }
   }
 
-  /** Everything that was outstanding waits again, and its ack IDs are stale. */
+  /** Returns all outstanding messages to the backlog and marks their ack IDs as stale. */
   function takenBack(state: Owed): void {
     stale.push(...state.leases.map(({ ackId }) => ackId));
     state.leases = [];
@@ -216,7 +218,7 @@ function world() {
       if (how === 'ack') return ack(id, [lease]);
       const { delivery } = registry.subscription(subscriptionName(id));
       assert.deepEqual(delivery.modifyAckDeadlines(new Map([[lease.ackId, 0]])), []);
-      // A nack counts at once. The message is back a little later, and by then other leases may have ended.
+      // The nack counts immediately, but the redelivery is delayed. Other leases may expire during that delay.
       failed(id, lease);
       passed(NACK_MS);
     },
@@ -275,7 +277,7 @@ function world() {
         { ...saved, nextMessageId: '' },
       );
     },
-    /** Takes and acknowledges until nothing comes any more: everything that is owed must have come. */
+    /** Pulls and acknowledges until no messages are left, then checks that every expected message arrived. */
     async drain() {
       for (let round = 0, idle = 0; idle < 3; round += 1) {
         assert.ok(round < 500, 'it comes to an end');
@@ -355,7 +357,7 @@ const step: fc.Arbitrary<(w: World) => void | Promise<void>> = fc.oneof(
   },
 );
 
-test('property: whenever it is saved and loaded, each subscription gets what it is owed, in order, and nothing else', async () => {
+test('property: each subscription gets exactly its expected messages in order, across saves and loads', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
       const running = world();

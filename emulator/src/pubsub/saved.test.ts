@@ -8,9 +8,9 @@ import { subscriptionName, testServer, texts, topicName, until, type TestServer 
 
 const HOUR = 3_600_000;
 const message = (content: string, rest: object = {}) => ({ data: Buffer.from(content), ...rest });
-/** As through a file. */
+/** Round-trips the state through JSON, as writing it to a file would. */
 const filed = (saved: object): object => JSON.parse(JSON.stringify(saved)) as object;
-/** A server of another process, on a clock that stands where the other stood. */
+/** Loads the state into a new server whose clock is stopped at `now`. */
 async function fresh(t: TestContext, saved: object, now?: number) {
   const clock = manualClock(now);
   const running = await testServer(t, clock);
@@ -20,7 +20,7 @@ async function fresh(t: TestContext, saved: object, now?: number) {
 const configOf = ({ call }: TestServer, id: string) =>
   call('GetSubscription', { subscription: subscriptionName(id) });
 
-test('a fresh server has every option of topics, subscriptions and snapshots that was saved', async (t) => {
+test('load restores every option of topics, subscriptions and snapshots', async (t) => {
   const first = await testServer(t, manualClock());
   const { call, create } = first;
   const retention = { seconds: 1200, nanos: 0 };
@@ -79,11 +79,11 @@ test('a fresh server has every option of topics, subscriptions and snapshots tha
   assert.deepEqual(await subscriptionsOf(second), await subscriptionsOf(first));
   const shotOf = (each: TestServer) => each.call('GetSnapshot', { snapshot: snapshot.name });
   assert.deepEqual(await shotOf(second), await shotOf(first));
-  // Its own message IDs may have begun above those of the other.
+  // Ignore nextMessageId, because the second server's IDs may have started higher.
   assert.deepEqual({ ...second.server.save(), nextMessageId: '' }, { ...saved, nextMessageId: '' });
 });
 
-test('messages wait in their order with their attempts, and what was outstanding waits again uncounted', async (t) => {
+test('load keeps message order and attempt counts, and requeues outstanding messages uncounted', async (t) => {
   const clock = manualClock();
   const first = await testServer(t, clock);
   await first.call('CreateTopic', { name: topicName('dead') });
@@ -100,7 +100,7 @@ test('messages wait in their order with their attempts, and what was outstanding
   ];
   const got = await first.pull('work');
   assert.equal(texts(got), 'a1,a2,b1,b2,free');
-  // `a1` has failed once and backs off; the others are outstanding.
+  // `a1` has failed once and is backing off. The other messages are outstanding.
   await first.nack('work', got[0]!);
 
   const second = await fresh(t, first.server.save(), clock.now() + 5_000);
@@ -117,7 +117,7 @@ test('messages wait in their order with their attempts, and what was outstanding
     again.map((received) => received.message),
     got.map((received) => received.message),
   );
-  // The fifth failure in all takes it to the dead-letter topic, whichever server it happened on.
+  // The fifth failure dead-letters the message, counting the failures on both servers.
   await second.create('dead', 'dead-lettered');
   await second.nack('work', again[0]!);
   for (let failures = 3; failures <= 5; failures += 1) {
@@ -127,7 +127,7 @@ test('messages wait in their order with their attempts, and what was outstanding
   assert.equal(texts(await second.pull('dead-lettered')), 'a1');
 });
 
-test('what a topic and a subscription retain can be sought after loading, and a snapshot too', async (t) => {
+test('Seek works after a load, both to retained messages and to a snapshot', async (t) => {
   const clock = manualClock();
   const first = await testServer(t, clock);
   await first.call('CreateTopic', { name: topicName('orders'), messageRetentionDuration: { seconds: 3600 } });
@@ -149,7 +149,7 @@ test('what a topic and a subscription retain can be sought after loading, and a 
   assert.equal(texts(await second.pull('retains')), '1,2,3', 'the snapshot');
 });
 
-test('message IDs of before are never given again, although both clocks show the same time', async (t) => {
+test('message IDs are not reused after a load, even if both clocks show the same time', async (t) => {
   const first = await testServer(t, manualClock());
   await first.create('orders', 'work');
   const before = await first.publish('orders', ...Array.from({ length: 50 }, (_, i) => message(`${i}`)));
@@ -180,7 +180,7 @@ test('a real subscriber that is connected during a load receives what is publish
   assert.deepEqual([got, errors], [['before', 'after'], []]);
 });
 
-test('streams and waiting pulls end with UNAVAILABLE, ack IDs are stale, and no timer of before is left', async (t) => {
+test('load fails open pulls and streams with UNAVAILABLE, invalidates ack IDs and cancels timers', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const empty = running.server.save();
@@ -208,13 +208,13 @@ test('streams and waiting pulls end with UNAVAILABLE, ack IDs are stale, and no 
   assert.equal(texts(await running.pull('work')), 'a,b', 'the old ack ID settles nothing');
 });
 
-test('a push in flight is dropped without settling anything, and those of the loaded state go on by themselves', async (t) => {
+test("load aborts pushes in flight without settling them and starts the loaded state's pushes", async (t) => {
   const bodies: string[] = [];
   const closed: number[] = [];
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     request.on('data', (chunk: Buffer) => bodies.push(chunk.toString()));
     response.on('close', () => closed.push(response.statusCode));
-    // The first hangs.
+    // Leave the first request hanging.
     if (bodies.length > 0) response.writeHead(204).end();
   });
   await new Promise<void>((resolve) => target.listen(0, '127.0.0.1', resolve));
@@ -238,7 +238,7 @@ test('a push in flight is dropped without settling anything, and those of the lo
   assert.deepEqual(running.log, []);
 });
 
-test('retention goes by the times of publishing, also for what was loaded', async (t) => {
+test('the retention of a loaded message is measured from its original publish time', async (t) => {
   const first = await testServer(t, manualClock(HOUR));
   await first.create('orders', 'work', { messageRetentionDuration: { seconds: 1200 } });
   await first.publish('orders', message('a'));
@@ -246,7 +246,7 @@ test('retention goes by the times of publishing, also for what was loaded', asyn
   assert.equal(texts(await second.pull('work')), '');
 });
 
-test('what was handed over twice and acknowledged twice is retained once, and can be loaded', async (t) => {
+test('a message that is duplicated and acked twice is retained once and survives a load', async (t) => {
   const faults = createFaults();
   const first = await testServer(t, manualClock(), undefined, faults);
   await first.create('orders', 'retains', { retainAckedMessages: true });
