@@ -1,6 +1,4 @@
-/**
- * Which messages are one stream, what is remembered of it, and how many streams a process can handle.
- */
+/** Tests which messages form one stream, and how much memory a process uses for many streams. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError, storeUnavailable } from '#shared/core/errors.ts';
@@ -20,7 +18,7 @@ import { memoryClaims } from '#shared/dedup/memory.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
-test('one sequenceKey through two subscriptions is two streams, each with its own numbers', async () => {
+test('the same sequenceKey on two subscriptions forms two independent streams', async () => {
   const { worker, runs } = bench();
   const { deliver } = worker();
   for (const source of ['a', 'b']) {
@@ -31,7 +29,7 @@ test('one sequenceKey through two subscriptions is two streams, each with its ow
   assert.equal(runs.length, 80);
 });
 
-test('with the scope `consumer` it is one stream, whichever subscription a number comes through', async () => {
+test('with streamScope "consumer", a sequenceKey forms one stream across subscriptions', async () => {
   const { worker, runs, store, contexts } = bench({ streamScope: 'consumer' });
   const { deliver, streams } = worker();
   assert.equal(kindOf(await deliver(2, { source: 'b' })), 'ack held');
@@ -46,11 +44,11 @@ test('with the scope `consumer` it is one stream, whichever subscription a numbe
   assert.equal((await streams.inspect({ consumer: CONSUMER, key: 'k' }))?.last, 2);
 });
 
-test('a number that is done, and whose content is forgotten, is a dead letter and not a silent ack', async () => {
+test('a completed sequence number whose hash is no longer stored is SEQUENCE_STALE_UNKNOWN', async () => {
   const { worker, runs } = bench();
   const { deliver } = worker();
   for (let number = 1; number <= 150; number += 1) await deliver(number);
-  // Its numbering begins again, with other data and without an epoch.
+  // The numbering restarts with different data and without an epoch.
   const kinds: string[] = [];
   for (let number = 1; number <= 150; number += 1)
     kinds.push(kindOf(await deliver(number, { content: 'b' })));
@@ -61,7 +59,7 @@ test('a number that is done, and whose content is forgotten, is a dead letter an
   );
 });
 
-test('with `ack` it is acknowledged, with a warning for each', async () => {
+test('onUnknownStale "ack" acknowledges a stale message without a stored hash and logs a warning', async () => {
   const warnings: string[] = [];
   const { store, clock } = bench();
   const { middleware } = orderedDelivery(store, { clock, onUnknownStale: 'ack' });
@@ -76,7 +74,7 @@ test('with `ack` it is acknowledged, with a warning for each', async () => {
   assert.equal(warnings.length, 1, 'its content is remembered');
 });
 
-test('1,001 streams, one more than a process remembers, each go on in their order', async () => {
+test('streams stay in order when there are more of them than the process caches', async () => {
   const { store, clock, runs, worker } = bench();
   const { deliver } = worker();
   const keys = Array.from({ length: 1_001 }, (_, index) => `k${index}`);
@@ -98,7 +96,7 @@ test('1,001 streams, one more than a process remembers, each go on in their orde
   }
 });
 
-/** Bytes of the heap, in a turn of the process in which no promise keeps anything. */
+/** Returns the used heap bytes after pending promises have settled and garbage has been collected. */
 async function heapUsed(): Promise<number> {
   await new Promise(setImmediate);
   setFlagsFromString('--expose-gc');
@@ -107,7 +105,7 @@ async function heapUsed(): Promise<number> {
   return process.memoryUsage().heapUsed;
 }
 
-test('10,000 streams leave a bounded number of idle workers and a flat memory, and none at work', async (context) => {
+test('the idle worker count and memory use stay bounded after 10,000 streams', async (context) => {
   const { store, clock } = bench();
   const policy = streamPolicy(store, { clock });
   let workers = streamWorkers(policy);
@@ -127,7 +125,7 @@ test('10,000 streams leave a bounded number of idle workers and a flat memory, a
       assert.deepEqual([workers.size() <= 1_000, workers.busy()], [true, 0], `${workers.size()} in memory`);
     }
   };
-  /** What all workers of a process keep: what is free once they are gone. */
+  /** Measures the memory of all workers as the heap that is freed when they are dropped. */
   const kept = async (): Promise<number> => {
     await clock.advance(60_000);
     const before = await heapUsed();
@@ -141,11 +139,11 @@ test('10,000 streams leave a bounded number of idle workers and a flat memory, a
   const shown = [few, many].map((bytes) => `${Math.round(bytes / 100_000) / 10} MB`);
   context.diagnostic(`idle workers keep ${shown[0]} after 2,000 streams, and ${shown[1]} after 10,000`);
   for (const bytes of [few, many]) assert.ok(bytes > 1_000_000 && bytes < 24_000_000, `${bytes} bytes`);
-  // Five times as many streams, and what the heap has beside them is some megabytes more or less.
+  // The bound is loose because the rest of the heap varies by a few megabytes.
   assert.ok(many < 2.5 * few, `${few} bytes after 2,000 streams, ${many} after 10,000`);
 });
 
-test('what is remembered of held messages is bounded for the process', async () => {
+test('a process caches at most 32 MB of held messages', async () => {
   const { store, clock } = bench();
   const workers = streamWorkers(streamPolicy(store, { clock }));
   const content = Buffer.alloc(500_000);
@@ -158,7 +156,7 @@ test('what is remembered of held messages is bounded for the process', async () 
   assert.ok(workers.bytes() <= 32_000_000, `${workers.bytes()} bytes`);
 });
 
-test('also while many streams are at work', async () => {
+test('the cache of held messages stays within 32 MB while 200 streams are busy', async () => {
   const { store, clock } = bench();
   const workers = streamWorkers(streamPolicy(store, { clock }));
   const content = Buffer.alloc(500_000);
@@ -189,7 +187,7 @@ test('also while many streams are at work', async () => {
   for (const key of keys) assert.equal(store.stateOf({ consumer: CONSUMER, source: SOURCE, key })?.last, 3);
 });
 
-test('so is what is remembered of commits whose outcome is not known', async () => {
+test('the number of workers kept for commits with an unknown result is bounded', async () => {
   const { store, clock } = bench();
   const down = { ...store, commit: () => Promise.reject(storeUnavailable('down')) };
   const workers = streamWorkers(streamPolicy(down, { clock }));
@@ -204,7 +202,7 @@ test('so is what is remembered of commits whose outcome is not known', async () 
   assert.deepEqual([workers.busy(), workers.size() <= 64], [0, true], `${workers.size()} in memory`);
 });
 
-test('misuse from JavaScript is refused with a ConfigError that says what is accepted', () => {
+test('orderedDelivery rejects invalid arguments with a ConfigError that states the accepted values', () => {
   const { store, clock } = bench();
   const refused: readonly (readonly [unknown, unknown, RegExp])[] = [
     [undefined, undefined, /store is undefined\. Expected: .*firestoreStreams/],
@@ -227,7 +225,7 @@ test('misuse from JavaScript is refused with a ConfigError that says what is acc
   }
 });
 
-test('a handler with a stage that needs more time than a lease is refused when it is put inside', () => {
+test('orderedDelivery rejects a handler whose minimumHandlerTime is not shorter than the lease', () => {
   const clock = virtualClock();
   const once = dedup(memoryClaims({ clock }), { clock })(async () => ack());
   const under = (lease: Duration) => orderedDelivery(memoryStreams({ clock }), { clock, lease });

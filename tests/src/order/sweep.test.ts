@@ -16,7 +16,7 @@ async function due(store: MemoryStreams, count: number): Promise<void> {
     await made(store, { readyAt: 1 + index }, [1, 2], `k${index}`);
 }
 
-test('every stream that is due is visited, and what cannot be read hides no other, however many there are', async () => {
+test('a sweep visits every due stream, even after 250 unreadable streams', async () => {
   const unreadable = Array.from({ length: 250 }, (_, index): ListedStream => {
     const error = new TransientError('UNREADABLE_STATE', 'written by a later version');
     return { ref: { consumer: CONSUMER, source: 's', key: `unreadable ${index}` }, error };
@@ -48,7 +48,7 @@ test('every stream that is due is visited, and what cannot be read hides no othe
   );
 });
 
-test('streams that are idle, blocked, waiting, or due later are left alone', async () => {
+test('a sweep ignores streams that are idle, blocked, waiting or not yet due', async () => {
   const bed = visiting();
   const blocked = { code: 'BAD', text: '', atMs: 1 };
   await made(bed.store, {}, [], 'idle');
@@ -58,7 +58,7 @@ test('streams that are idle, blocked, waiting, or due later are left alone', asy
   assert.deepEqual(await bed.sweep(bed.context()), NOTHING);
 });
 
-test('sweeps at the same time take each stream once', async () => {
+test('concurrent sweeps process each stream once', async () => {
   const bed = visiting();
   await due(bed.store, 40);
   const results = await Promise.all([1, 2, 3].map(() => bed.sweep(bed.context())));
@@ -66,7 +66,7 @@ test('sweeps at the same time take each stream once', async () => {
   assert.deepEqual([sum('done'), sum('drained')], [40, 80]);
 });
 
-test('a sweep visits no stream after its deadline or after it is aborted, and the next one goes on with the others', async () => {
+test('a sweep stops at its deadline or abort, and the next sweep continues with the remaining streams', async () => {
   for (const end of ['deadline', 'abort'] as const) {
     const over = new AbortController();
     const visited: string[] = [];
@@ -82,13 +82,13 @@ test('a sweep visits no stream after its deadline or after it is aborted, and th
     await bed.clock.until(bed.sweep({ ...context, signal: over.signal }));
     const first = visited.length;
     assert.ok(first >= 8 && first < 40, `${end}: ${first}`);
-    // None of them is done: only because the sweep remembers where it ended does it not begin with them again.
+    // No stream is completed, so only the saved cursor keeps the next sweep from visiting the same streams again.
     await bed.clock.until(bed.sweep(bed.context(200_000)));
     assert.deepEqual(new Set(visited.slice(0, 200)).size, 200, end);
   }
 });
 
-test('a visit that fails is counted and logged, and the others go on', async () => {
+test('a sweep counts and logs a failed stream visit and continues with the other streams', async () => {
   const visit: VisitStream = async ({ key }) => {
     if (key === 'k1') throw storeUnavailable('no answer');
     return { taken: key !== 'k2', drained: 1 };
@@ -106,7 +106,7 @@ test('a visit that fails is counted and logged, and the others go on', async () 
   );
 });
 
-test('a store that cannot be asked for what is due rejects; one that cannot be asked for gaps does not', async () => {
+test('a sweep rejects if it cannot list due streams, but continues if it cannot list gaps', async () => {
   const failing =
     (which: string) =>
     (store: MemoryStreams): MemoryStreams => ({
@@ -133,7 +133,7 @@ test('a store that cannot be asked for what is due rejects; one that cannot be a
   );
 });
 
-test('every sweep reports the stream that has waited longest, if longer than the timeout, with its number', async () => {
+test('every sweep warns about the oldest gap if it has exceeded the gap timeout', async () => {
   const bed = visiting({ gap: { timeout: '2m' } });
   const since = bed.clock.now();
   await made(bed.store, { last: 1, waitingSince: since, gapAt: 1 }, [5]);

@@ -1,6 +1,6 @@
 /**
- * What the publishers of a simulation send: numbers in any order, twice, under one number with two contents, from a
- * counter that was reset, and some that are never published although their number was taken.
+ * Generates a simulation's published messages: out of order, duplicated, with conflicting content, from a reset
+ * counter, or numbered but never published.
  */
 import type { Message } from '#shared/core/message.ts';
 import type { Random } from '#shared/testing/engine/random.ts';
@@ -17,24 +17,24 @@ type Fate = 'permanent' | 'retry' | 'kills';
 
 export type Traffic = Readonly<{
   sent: readonly Sent[];
-  /** Numbers that only an outbox has, or that are nowhere. */
+  /** Messages that got a sequence number but were never published. At most an outbox has them. */
   dropped: readonly Sent[];
-  /** How often this content still fails before it succeeds. */
+  /** The remaining failures of each content before it succeeds. */
   failuresLeft: Map<string, number>;
-  /** Contents that fail for ever: with a dead letter, as often as they are tried, or with their process. */
+  /** The contents that always fail, by returning a dead letter, returning retry or crashing the process. */
   fatal: Map<string, Fate>;
 }>;
 
 export type TrafficPlan = Readonly<{
   keys: number;
   numbers: number;
-  /** Shares of numbers. */
+  /** This field and the next four are fractions of all sequence numbers. */
   duplicates: number;
   conflicts: number;
   failing: number;
   fatal: number;
   dropped: number;
-  /** Share of keys whose counter begins again at 1 under another epoch. */
+  /** The fraction of keys whose counter restarts at 1 with a new epoch. */
   resets: number;
 }>;
 
@@ -75,7 +75,7 @@ export const messageOf = (sent: Sent): Message => ({
   id: sent.id,
   data: Buffer.from(sent.content),
   attributes: {
-    // Each time that it is published.
+    // Every copy of a content has the same dedupId.
     dedupId: sent.content,
     sequence: String(sent.number),
     sequenceKey: sent.key,

@@ -30,7 +30,7 @@ function setUp(options: StreamOptions) {
   };
 }
 
-test('backoff grows while the target is down, is visible, and starts again with the next number', async () => {
+test('the backoff grows while the target is down, and resets for the next message', async () => {
   const { clock, errors, deliver, sweep, inspect } = setUp({
     retry: { min: '1s', max: '8s', maxAttempts: 2 },
   });

@@ -1,5 +1,6 @@
 /**
- * When a visit ends, and the state that it leaves: its time, and its turn among the streams that may kill the process.
+ * Tests when a stream visit ends and the state that it leaves, including visits that wait for their turn among suspect
+ * streams.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +14,7 @@ import { made } from '#shared/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
 import { streamWorkers } from '#shared/order/in-order.ts';
 
-test('a visit ends at once where deliveries start one batch after the other', async () => {
+test('a stream visit ends immediately if deliveries are already running batches', async () => {
   const { clock, store } = bench();
   const workers = streamWorkers(streamPolicy(store, { clock }));
   const slow = async () => {
@@ -33,7 +34,7 @@ test('a visit ends at once where deliveries start one batch after the other', as
   for (const one of outcomes) assert.equal((await one).kind, 'ack');
 });
 
-test('a stream whose store fails in its turn leaves the turn to the others', async () => {
+test('a suspect stream whose commit fails does not keep other suspect streams from running', async () => {
   const { clock, store, worker } = bench();
   const suspect = { attempts: 2, suspectsTo: 1 };
   for (const [index, key] of ['a', 'b'].entries())
@@ -48,7 +49,7 @@ test('a stream whose store fails in its turn leaves the turn to the others', asy
   assert.deepEqual([result?.failed, result?.done], [1, 1]);
 });
 
-/** Streams whose number 1 may have ended its process, with as many attempts left as make it wait for its turn. */
+/** Makes message 1 of each stream a suspect, so that it must wait for its turn to run. */
 async function suspects(made: Bench, keys: readonly string[]): Promise<void> {
   for (const key of keys) {
     void made.worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1, { key });
@@ -56,7 +57,7 @@ async function suspects(made: Bench, keys: readonly string[]): Promise<void> {
   await made.clock.advance(2 * LEASE_MS);
 }
 
-test('a stream that waits for its turn keeps no delivery waiting: deliveries are answered or held as usual', async () => {
+test('deliveries return immediately while their suspect stream waits for its turn', async () => {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { clock, state, runs } = made;
   await suspects(made, ['a', 'b']);
@@ -83,12 +84,12 @@ test('a stream that waits for its turn keeps no delivery waiting: deliveries are
   assert.deepEqual([state('a').last, state('b').last], [1, 1]);
 });
 
-test('a turn that does not come in the time of a visit, or of a delivery, leaves its stream due', async () => {
+test("a suspect's delivery returns retry if it times out while waiting for its turn", async () => {
   const made = bench({ retry: { maxAttempts: 2 }, maxHeldBytes: 1 });
   const { clock, state } = made;
   await suspects(made, ['a', 'b']);
-  // The stream is taken over, found empty and released: the redelivered message cannot be held, and its delivery starts
-  // it.
+  // The sweep takes over each stream, finds it empty and releases it. The redelivered message is too large to hold, so
+  // its delivery must start it.
   await made.worker().sweep();
   const { deliver } = made.worker({
     handler: async () => {

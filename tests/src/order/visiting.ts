@@ -1,6 +1,6 @@
 /**
- * Sweeps and wake-ups over a memory store with a visit in a few lines, for tests of what they find and decide: it runs the held
- * messages behind `last`, as far as they follow each other.
+ * Sweeps and wake-ups over a memory store, for testing which streams they select. A simplified visit runs the
+ * consecutive held messages after `last`.
  */
 import { compose } from '#shared/core/compose.ts';
 import type { Handler } from '#shared/core/handler.ts';
@@ -21,7 +21,7 @@ export type Visiting = Readonly<{
   clock: VirtualClock;
   store: MemoryStreams;
   policy: StreamPolicy;
-  /** `key#number` of what a visit has run. */
+  /** `key#number` for each message that a visit has run. */
   runs: string[];
   lines: Line[];
   wakes: Readonly<{ key: string; atMs: number }>[];

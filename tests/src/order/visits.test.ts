@@ -1,6 +1,4 @@
-/**
- * What sweeps, wake-ups and operators do with streams that real workers have left.
- */
+/** Tests sweeps, wake-ups and operator actions on streams that real workers have written. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '#shared/core/clock.ts';
@@ -27,7 +25,7 @@ const contextOf = ({ clock }: Bench): VisitContext => ({
   log: silent,
 });
 
-/** A wake-up in a process of its own. */
+/** Runs a wake-up in a new process. */
 function waking(bed: Bench, handler: Handler = async () => ack()): Promise<Woken> {
   const wake = bed.worker().streams.wake(async (message, context) => {
     bed.runs.push(`${message.attributes.sequence}:woken`);
@@ -43,7 +41,7 @@ async function dueStreams({ clock, store, worker }: Bench, count: number): Promi
   assert.equal(await store.count(CONSUMER, 'due'), count);
 }
 
-test('one sweep handles more streams than one page has', async () => {
+test('one sweep handles more streams than fit in one page', async () => {
   const bed = bench();
   await dueStreams(bed, 230);
   assert.deepEqual(await bed.worker().sweep(), {
@@ -56,7 +54,7 @@ test('one sweep handles more streams than one page has', async () => {
   });
 });
 
-test('sweeps of several processes at the same time take each stream once', async () => {
+test('concurrent sweeps in several processes run each stream once', async () => {
   const bed = bench();
   await dueStreams(bed, 40);
   const handler: Handler = async () => {
@@ -68,7 +66,7 @@ test('sweeps of several processes at the same time take each stream once', async
   assert.deepEqual([sum('done'), sum('drained')], [40, 40]);
 });
 
-test('P5: a stream whose process died with nothing held is released, and its next number runs', async () => {
+test("P5: a sweep releases a crashed process's stream that has no held messages", async () => {
   const bed = bench();
   const { clock, store, worker, state } = bed;
   const lease = { owner: 'dead', lengthMs: 1_000, to: 1 };
@@ -77,14 +75,14 @@ test('P5: a stream whose process died with nothing held is released, and its nex
   await clock.advance(2_000);
   assert.deepEqual(await worker().sweep(), { ...nothing, isWhole: true, due: 1, done: 1, failed: 0 });
   assert.deepEqual([state().lease, state().readyAt, state().attempts], [null, null, 1]);
-  // The redelivery is held, and a visit runs it: the number may be what killed its process.
+  // The message is a suspect, so its redelivery is held and a sweep runs it.
   assert.equal((await worker().deliver(1)).kind, 'ack');
   await clock.advance(2_000);
   await worker().sweep();
   assert.equal(state().last, 1);
 });
 
-test('a message that failed runs when its wake-up comes, with all that waited for it', async () => {
+test('a wake-up retries a failed message and runs the messages held after it', async () => {
   const bed = bench();
   await bed.worker({ handler: failing }).deliver(1);
   await bed.worker().deliver(2);
@@ -95,7 +93,7 @@ test('a message that failed runs when its wake-up comes, with all that waited fo
   assert.deepEqual(bed.runs, ['1:a', '1:woken', '2:woken']);
 });
 
-test('one that fails again asks for the next wake-up, after a longer pause', async () => {
+test('a message that fails again requests the next wake-up with a longer backoff', async () => {
   const bed = bench();
   await bed.worker({ handler: failing }).deliver(1);
   await bed.clock.advance(1_000);
@@ -104,7 +102,7 @@ test('one that fails again asks for the next wake-up, after a longer pause', asy
   assert.equal(bed.state().attempts, 2);
 });
 
-test('W9, W10: a wake-up takes over from a process that died, and that counts as an attempt', async () => {
+test("W9, W10: a wake-up takes over a crashed process's stream and counts an attempt", async () => {
   const bed = bench();
   const dying = bed.worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } });
   void dying.deliver(1).catch(() => undefined);
@@ -120,7 +118,7 @@ test('W9, W10: a wake-up takes over from a process that died, and that counts as
   assert.deepEqual([bed.runs.at(-1), seen, bed.state().last], ['1:woken', [1], 1]);
 });
 
-test('inspect names the state that a worker leaves a stream in', async () => {
+test('inspect reports a stream as idle, blocked, retrying, waiting, running, stalled or due', async () => {
   const bed = bench();
   const { clock, worker } = bed;
   const { inspect, resume } = worker().streams;
@@ -139,7 +137,7 @@ test('inspect names the state that a worker leaves a stream in', async () => {
   assert.equal(await statusOf('blocked'), 'due');
 });
 
-test('skip of missing numbers lets what is held behind them run, and leaves a running stream alone', async () => {
+test('skip passes over missing messages, but rejects a running stream with STREAM_BUSY', async () => {
   const bed = bench();
   const { clock, worker, runs, state } = bed;
   const { skip } = worker().streams;
@@ -157,7 +155,7 @@ test('skip of missing numbers lets what is held behind them run, and leaves a ru
   await clock.until(running);
 });
 
-test('what is skipped as poison has its dead letter, and what is held behind it runs', async () => {
+test('skip dead-letters a poison message, and the held messages after it run', async () => {
   const deadLettered: string[] = [];
   const bed = bench({
     deadLetters: (next) => async (message, context) => {
@@ -173,7 +171,7 @@ test('what is skipped as poison has its dead letter, and what is held behind it 
   assert.deepEqual([deadLettered, bed.state().last, bed.runs], [['1 BAD'], 2, ['1:a', '2:a']]);
 });
 
-test('a wake-up of one source leaves the stream of another alone', async () => {
+test('a wake-up does not affect a stream with the same key from another source', async () => {
   const bed = bench();
   const streams = bed.worker().streams;
   const deliver = streams.middleware(failing);

@@ -9,14 +9,14 @@ const nothing = { drained: 0, repaired: 0, skipped: 0 };
 const waking = (bed: Visiting, key = 'k', source = 's'): Promise<Woken> =>
   bed.clock.until(bed.wake({ key, source }, bed.context()));
 
-test('a stream that is due is visited, with all that waits for it', async () => {
+test('a wake-up runs all held messages of a due stream', async () => {
   const bed = visiting();
   await made(bed.store, { readyAt: bed.clock.now() }, [1, 2]);
   assert.deepEqual(await waking(bed), { ...nothing, kind: 'taken', drained: 2 });
   assert.deepEqual(bed.runs, ['k#1', 'k#2']);
 });
 
-test('a wake-up that comes a little early waits; one that comes much too early asks for another', async () => {
+test('a slightly early wake-up waits, and a much too early wake-up requests a new one', async () => {
   const bed = visiting();
   const dueAt = bed.clock.now() + 2_000;
   await made(bed.store, { attempts: 1, readyAt: dueAt, nextTryAt: dueAt }, [1]);
@@ -29,7 +29,7 @@ test('a wake-up that comes a little early waits; one that comes much too early a
   assert.deepEqual([later.wakes, later.runs], [[{ key: 'k', atMs: at }], []]);
 });
 
-test('a wake-up waits for the next try where that is later than the visit', async () => {
+test('a wake-up waits until nextTryAt if that is later than readyAt', async () => {
   const bed = visiting();
   const now = bed.clock.now();
   await made(bed.store, { attempts: 1, readyAt: now, nextTryAt: now + 3_000 }, [1]);
@@ -37,7 +37,7 @@ test('a wake-up waits for the next try where that is later than the visit', asyn
   assert.equal(bed.clock.now(), now + 3_000);
 });
 
-test('a wake-up does nothing for a stream that is idle, blocked or worked on, and asks for no other', async () => {
+test('a wake-up does nothing for an idle, blocked or leased stream', async () => {
   const bed = visiting();
   const now = bed.clock.now();
   const left: Readonly<Record<string, StreamFields>> = {
@@ -54,7 +54,7 @@ test('a wake-up does nothing for a stream that is idle, blocked or worked on, an
   assert.equal((await waking(bed, 'running')).kind, 'taken', 'its process died');
 });
 
-test('a stream that is unknown, or is another source’s or consumer’s, is said to be unknown', async () => {
+test('a wake-up returns "unknown" if its key, source or consumer matches no stream', async () => {
   const bed = visiting();
   await made(bed.store, { readyAt: 1 }, [1]);
   assert.equal((await waking(bed, 'another')).kind, 'unknown');
@@ -63,7 +63,7 @@ test('a stream that is unknown, or is another source’s or consumer’s, is sai
   assert.equal((await bed.wake({ key: 'k', source: 's' }, other)).kind, 'unknown');
 });
 
-test('where a stream spans all sources, the source of a wake-up is ignored', async () => {
+test('with streamScope "consumer", a wake-up\'s source is ignored', async () => {
   const bed = visiting({ streamScope: 'consumer' });
   const ref = { consumer: CONSUMER, source: '', key: 'k' };
   const state = bed.store.stateOf(await made(bed.store, { readyAt: 1 }, [], 'other'));
@@ -74,7 +74,7 @@ test('where a stream spans all sources, the source of a wake-up is ignored', asy
   assert.equal((await bed.wake({ key: 'k' }, bed.context())).kind, 'left');
 });
 
-test('a wake-up closes the gap of its stream as the sweep does', async () => {
+test("a wake-up skips its stream's gap after the gap timeout", async () => {
   const bed = visiting({ onGap: 'skip', gap: { timeout: '1m' } });
   await made(bed.store, { waitingSince: bed.clock.now(), gapAt: 0 }, [2]);
   assert.deepEqual(await waking(bed), { ...nothing, kind: 'left' });

@@ -1,8 +1,9 @@
 /**
- * A store that checks itself after each commit: the document counts what is held, nothing up to `last` is held (except
- * by a fast hold that landed after its number had passed), what is
- * held is visible to a visit, a gap or an operator, and no more attempts are counted than handlers have failed, and
- * leases were taken over; one more where the number was in the batch of a process that died.
+ * Wraps a store to check these invariants after each commit:
+ * - The stream document's count matches the held messages.
+ * - No message up to `last` is held, except by a fast hold that arrived after its message had passed.
+ * - A visit, a recorded gap or an operator will find every held message.
+ * - The attempts do not exceed handler failures plus takeovers, plus one for a message in a crashed batch.
  */
 import type { MemoryStreams } from '#shared/order/memory.ts';
 import { isSuspect, type StreamState } from '#shared/order/stream-state.ts';
@@ -10,7 +11,7 @@ import type { StreamRef } from '#shared/order/stream-store.ts';
 
 export type FastHolds = Readonly<{ applied: number; leftovers: number }>;
 
-/** `failures`: of handlers, by `key#number`. */
+/** `failures` counts handler failures by `key#number`. */
 export function watchedStore(
   store: MemoryStreams,
   violations: string[],
@@ -78,7 +79,7 @@ export function watchedStore(
   };
 }
 
-/** The lease of another batch is gone, or replaced, and nothing has failed, or was counted as done. */
+/** A commit is a takeover if it removes or replaces a lease without recording a failure or progress. */
 const isTakeover = (before: StreamState, state: StreamState): boolean =>
   before.lease !== null &&
   state.lease?.owner !== before.lease.owner &&

@@ -1,6 +1,6 @@
 /**
- * A process that commits messages and dies by SIGKILL before it publishes one of them. Started by trigger.test.ts; it ends
- * with its parent.
+ * A process that commits messages and is killed with SIGKILL before it publishes any. trigger.test.ts starts it, and it
+ * exits with its parent.
  */
 import { Firestore } from '@google-cloud/firestore';
 import { firestoreInbox } from '#shared/dedup/firestore/inbox.ts';
@@ -26,7 +26,7 @@ const die = (): never => {
 const [host = '', port] = task.firestore.split(':');
 const firestore = new Firestore({ projectId: 'test-project', host, port: Number(port), ssl: false });
 const store = firestoreOutbox(firestore, { rows: task.rows, streams: task.streams });
-// It would publish what it has committed, and so holds the leases of its rows.
+// The writer has a relay for the fast path, so it holds the leases of its rows.
 const publisher = { publish: async () => die() };
 const box = outbox(store, { relay: relay(store, publisher, { log: silent }) });
 

@@ -1,6 +1,6 @@
 /**
- * A long stream delays nothing else: neither the pass's deadline, nor the streams behind it, nor a publisher that
- * commits while the stream is drained.
+ * A long stream must not delay the end of a relay pass, other streams, or a publisher that commits while the stream is
+ * drained.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,7 +11,7 @@ import { message, world } from './world.ts';
 
 const { signal } = new AbortController();
 
-/** A topic that takes `publishMs` for each message. */
+/** Creates a fixture whose topic takes `publishMs` for each message. */
 function slowWorld(options: Parameters<typeof world>[0] = {}, publishMs = 10) {
   const made = world(options);
   const { clock, publisher } = made;
@@ -25,7 +25,7 @@ function slowWorld(options: Parameters<typeof world>[0] = {}, publishMs = 10) {
   return made;
 }
 
-test('a stream with more rows than the time of a pass ends with it, and the next one goes on', async () => {
+test('a relay pass stops a long stream at its deadline, and the next pass continues it', async () => {
   const { clock, store, relayOf, texts } = slowWorld();
   const box = outbox(store, { clock });
   const all = Array.from({ length: 500 }, (_, row) => `${row}`);
@@ -41,7 +41,7 @@ test('a stream with more rows than the time of a pass ends with it, and the next
   assert.deepEqual(texts(), all);
 });
 
-test('streams behind thousands of rows of another do not wait for them', async () => {
+test('a short stream does not wait for thousands of older rows in another stream', async () => {
   const { clock, store, add, relayOf, texts } = slowWorld();
   const box = outbox(store, { clock });
   for (let commit = 0; commit < 10; commit += 1) {
@@ -63,7 +63,7 @@ test('streams behind thousands of rows of another do not wait for them', async (
   );
 });
 
-test('a stream that grows as fast as it is published does not keep a pass from its end', async () => {
+test('a relay pass ends even if a stream grows as fast as it is published', async () => {
   const { clock, add, relayOf, texts } = slowWorld();
   await add('0', { sequenceKey: 'hot' });
   let isOver = false;
@@ -80,7 +80,7 @@ test('a stream that grows as fast as it is published does not keep a pass from i
   await pass;
 });
 
-test('the loop does not pause while a stream grows as fast as it is published', async () => {
+test('the relay loop does not sleep while a stream grows as fast as it is published', async () => {
   const { clock, add, relayOf, texts } = slowWorld();
   const end = new AbortController();
   for (let row = 0; row < 50; row += 1) await add(`${row}`, { sequenceKey: 'hot' });
@@ -94,7 +94,7 @@ test('the loop does not pause while a stream grows as fast as it is published', 
   assert.ok(texts().length > 2_900, `${texts().length} of 3000 are published`);
 });
 
-test('a thousand streams with one row each are one pass', async () => {
+test('one relay pass publishes a thousand streams with one row each', async () => {
   const { clock, add, relayOf, texts, store } = slowWorld();
   for (let key = 0; key < 1_000; key += 1) await add(`${key}`, { sequenceKey: `k${key}` });
   const { due: pending, done: published, isWhole } = await clock.until(relayOf().sweep({ signal }));
@@ -102,14 +102,14 @@ test('a thousand streams with one row each are one pass', async () => {
   assert.ok(store.rows().every(({ state }) => state === 'sent'));
 });
 
-test('a row that is committed just after the last read of the run that it joined is published by another run', async () => {
+test("afterCommit publishes a row that was committed just after a running flush's last read", async () => {
   let looks = 0;
   const { clock, store, relayOf, texts } = world({
     async network(request, send) {
       const answer = await send();
       if (request === 'after') {
         looks += 1;
-        // The answer to the read after the release is on its way while the second row is committed.
+        // Delays the response to the read after the release, so that the second row commits while it is in flight.
         if (looks === 2) await sleep(clock, 1_000);
       }
       return answer;
@@ -130,7 +130,7 @@ test('a row that is committed just after the last read of the run that it joined
   assert.deepEqual(await clock.until(second), ['a', 'b']);
 });
 
-/** A loop over one stream of 1,000 rows, which is more than a page. */
+/** Starts a relay loop over one stream of 1,000 rows, which is more than a page. */
 async function backlog(publishMs: number) {
   let passes = 0;
   const made = slowWorld({}, publishMs);
@@ -155,7 +155,7 @@ async function backlog(publishMs: number) {
   return { ...made, stop, passes: () => passes };
 }
 
-test('the loop publishes later commits of other keys during a backlog, and sets its gauges', async (t) => {
+test('during a backlog, the relay loop publishes new rows of other keys and updates its gauges', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const { clock, add, texts, stop } = await backlog(100);
@@ -168,7 +168,7 @@ test('the loop publishes later commits of other keys during a backlog, and sets 
   assert.ok((age?.value ?? 0) >= 10);
 });
 
-test('the loop publishes a twentieth of a backlog before it reads the backlog again', async (t) => {
+test('the relay loop publishes a twentieth of a backlog before it reads the backlog again', async (t) => {
   const { clock, passes, stop } = await backlog(1_000);
   t.after(stop);
   await clock.advance(60_000);

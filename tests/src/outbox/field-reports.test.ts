@@ -1,6 +1,6 @@
 /**
- * Reports from the field as tests of the outbox, under their numbers: the right results for inputs that went wrong in
- * other systems. Further reports are tested beside the code that they concern (B10, B37).
+ * Outbox tests for inputs that caused bugs in other systems, labelled with their report numbers. Other reports, such as
+ * B10 and B37, are tested with the code that they concern.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -21,7 +21,7 @@ const refusal = (add: () => unknown): string => {
   return 'not refused';
 };
 
-test('B01, B50: what no topic takes is refused with its key and type, before a row or a number is written', async () => {
+test('B01, B50: add rejects a message that Pub/Sub would reject, before it writes a row or number', async () => {
   const { store } = world();
   const box = outbox(store);
   const attributes = (values: object): OutgoingMessage => ({
@@ -60,7 +60,7 @@ test('B01, B50: what no topic takes is refused with its key and type, before a r
   assert.deepEqual(taken.numbers, [1, 2]);
 });
 
-test('B12: a call that comes again under its name gets its numbers, and adds nothing', async () => {
+test('B12: a repeated call with the same ID returns the original numbers and adds no row', async () => {
   const { store, add, texts, relayOf } = world();
   const first = await add('a', { ...K, id: 'order 1' });
   const again = await add('a', { ...K, id: 'order 1' });
@@ -70,7 +70,7 @@ test('B12: a call that comes again under its name gets its numbers, and adds not
   assert.deepEqual(texts(), ['a']);
 });
 
-test('B14: of many callers at once on one key the one that loses each time gets an error, and takes no number; other keys are not affected', async () => {
+test('B14: a caller that loses to contention on one key gets an error and uses no sequence number', async () => {
   const { add, clock, store } = world({ maxAttempts: 1 });
   const count = 50;
   const all = Array.from({ length: count }, (_, index) => index);
@@ -88,7 +88,7 @@ test('B14: of many callers at once on one key the one that loses each time gets 
   assert.equal(store.rows().length, numbers.length + 1 + count);
 });
 
-test('B16: the transaction that reads first and commits last has the higher number, and its row is sent although a relay came between', async () => {
+test('B16: a slow transaction that commits last gets the higher number and is still published', async () => {
   for (const slot of [K, {}]) {
     const { store, clock, add, texts, relayOf } = world();
     const box = outbox(store, { clock });
@@ -114,7 +114,7 @@ test('B16: the transaction that reads first and commits last has the higher numb
   }
 });
 
-test('B20: equal messages of one second are two rows, and any text may name a call', async () => {
+test('B20: identical messages get different dedupIds, and a call ID may contain special characters', async () => {
   const { add, published, relayOf } = world();
   await add('same');
   await add('same');
@@ -123,7 +123,7 @@ test('B20: equal messages of one second are two rows, and any text may name a ca
   assert.equal(new Set(published.map(({ attributes }) => attributes['dedupId'])).size, 6);
 });
 
-test('B31: a command leaves with the commit of the state that asks for it: never before, and after a crash all the same', async () => {
+test('B31: a message is published only after its transaction commits, even if the writer then crashes', async () => {
   const { store, clock, texts, relayOf } = world();
   const relay = relayOf();
   const box = outbox(store, { relay, clock });
@@ -138,14 +138,14 @@ test('B31: a command leaves with the commit of the state that asks for it: never
   await assert.rejects(undo(true), /refused/);
   await relay.sweep({ signal });
   assert.deepEqual([texts(), store.rows()], [[], []]);
-  // Its process dies before afterCommit: another one's relay sends it.
+  // The writer crashes before `afterCommit`, so another process's relay publishes the message.
   assert.deepEqual((await undo(false)).numbers, [1]);
   await relayOf().sweep({ signal });
   await relayOf().sweep({ signal });
   assert.deepEqual(texts(), ['undo']);
 });
 
-test('B52: a fast path that is awaited has published; one that the caller did not wait for is made up for', async () => {
+test('B52: afterCommit resolves after the publish, and the relay publishes rows that skipped it', async () => {
   for (const slot of [K, {}]) {
     const { store, clock, texts, relayOf, failing } = world();
     const relay = relayOf();
@@ -160,7 +160,7 @@ test('B52: a fast path that is awaited has published; one that the caller did no
     await clock.until(waited);
     assert.deepEqual(texts(), ['awaited']);
     await add('dropped');
-    // A row without order is its writer's for 30 s.
+    // An unordered row is leased to its writer for 30 s.
     await clock.advance(31_000);
     await relay.sweep({ signal });
     assert.deepEqual(texts(), ['awaited', 'dropped']);

@@ -1,6 +1,4 @@
-/**
- * Documents in the collections of the outbox that are not as they should be: each delays its own stream, and no other.
- */
+/** Tests invalid documents in the outbox collections. Each may delay only its own stream. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
@@ -18,7 +16,7 @@ import { message } from './world.ts';
 const { signal } = new AbortController();
 
 for (const [name, open] of firestoreServers('enforce')) {
-  suite(`strange rows: ${name}`, () => {
+  suite(`invalid outbox rows: ${name}`, () => {
     let opened: OpenedFirestore;
     before(async () => {
       opened = await open();
@@ -47,7 +45,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       return { firestore, places, store, publisher, relayed, box, add, texts, rowOf };
     }
 
-    test('a row of a later version delays the rows behind it, not those before it, and no other stream', async () => {
+    test('a row in a newer format delays only the later rows of its own stream', async () => {
       const { store, publisher, relayed, add, texts, rowOf } = setUp();
       for (const text of ['a1', 'a2', 'a3']) await add(text, 'a');
       await (await rowOf('a', 2)).update({ v: 9 });
@@ -64,7 +62,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       const { repair } = relay(store, publisher, { log: silent });
       await assert.rejects(repair.republish('a', { from: 1, to: 3 }), { code: 'OUTBOX_PENDING' });
       await (await rowOf('a', 2)).update({ v: 3 });
-      // It is due again a second after it failed, on whichever clock is behind.
+      // The row is due again one second after the failure, by the slower of the two clocks.
       await until(async () => {
         await relayed.sweep({ signal });
         return texts().length >= 4;
@@ -72,7 +70,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       assert.deepEqual(texts().slice(-2), ['a2', 'a3']);
     });
 
-    test('a row whose place cannot be read, or of an earlier format, is counted, and does not delay the next pass', async () => {
+    test('a malformed or outdated row is counted as failed and does not delay the next pass', async () => {
       const { firestore, places, store, relayed, add, texts } = setUp();
       await add('a1', 'a');
       const pendingAt = { s000: FieldValue.serverTimestamp() };
@@ -92,7 +90,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       assert.deepEqual([again.due, again.failed], [0, 0]);
     });
 
-    test('a stream of an earlier counter is resumed by its ref; the skipped number is named', async () => {
+    test('skip and resume accept the ref of a stream whose counter was replaced', async () => {
       const { firestore, places, store, publisher, relayed, add, texts } = setUp();
       const bad = new Set(['old 1', 'old 2']);
       const picky = {
@@ -124,7 +122,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       assert.deepEqual((await own.listFailures()).streams, []);
     });
 
-    test('a row that an operator deleted blocks its stream, visibly', async () => {
+    test('a deleted row blocks its stream with OUTBOX_ROW_MISSING until it is skipped', async () => {
       const { relayed, add, texts, rowOf } = setUp();
       for (const text of ['1', '2', '3']) await add(text, 'k');
       await (await rowOf('k', 2)).delete();
@@ -138,7 +136,7 @@ for (const [name, open] of firestoreServers('enforce')) {
       assert.deepEqual(texts(), ['1', '3']);
     });
 
-    test('a transaction that is rolled back publishes nothing, and one key has one slot', async () => {
+    test('a transaction that rolls back or reserves one key twice publishes nothing', async () => {
       const { firestore, box, texts, relayed } = setUp();
       let added: Added | undefined;
       for (const slot of [{}, { sequenceKey: 'k' }]) {

@@ -1,6 +1,6 @@
 /**
- * The contract, and the outbox with its relay, on Firestore: on the local stack's server, and on the one that
- * TEST_FIRESTORE_EMULATOR_HOST names.
+ * Runs the outbox contract and relay tests on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if
+ * it is set.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -38,7 +38,7 @@ for (const [name, open] of servers) {
     });
     after(() => opened.close());
 
-    /** Collections of its own, so that a pass sees nothing of others. */
+    /** Uses separate collections, so that a relay pass sees only this test's rows. */
     function setUp() {
       const { firestore } = opened;
       const [rows, streams] = [`rows-${randomUUID()}`, `streams-${randomUUID()}`];
@@ -55,7 +55,7 @@ for (const [name, open] of servers) {
       return { firestore, rows, store, publisher, relayed, add, published };
     }
 
-    test('a relay that was frozen while it read the bound still sees every row that is due', async () => {
+    test('a relay that was frozen while reading the scan bound still finds every due row', async () => {
       const { firestore, rows, store } = setUp();
       await firestore.runTransaction(async (transaction) =>
         (await outbox(store).reserve(transaction, {})).add(message('a')),
@@ -74,7 +74,7 @@ for (const [name, open] of servers) {
       assert.equal((await Promise.all(pages)).flatMap((page) => page.rows).length, 1);
     });
 
-    test('one key has one counter, whether numbers are taken here or by the sequencer', async () => {
+    test('the outbox and the sequencer share one counter for each key', async () => {
       const { firestore, add, relayed, publisher } = setUp();
       const key = randomUUID();
       const { next } = sequencer(firestoreCounters(firestore));
@@ -95,7 +95,7 @@ for (const [name, open] of servers) {
       );
     });
 
-    test('B3: the reply to the commit is lost, the function runs again: one row, one number', async () => {
+    test('B3: a transaction that is retried after a lost commit reply adds one row with one number', async () => {
       const { firestore, store, relayed } = setUp();
       const key = randomUUID();
       const box = outbox(store, { relay: relayed });
@@ -114,7 +114,7 @@ for (const [name, open] of servers) {
       assert.equal((await firestore.doc(`own/${key}`).get()).get('runs'), 1);
     });
 
-    test('the fast path publishes right after the commit, and a pass finds nothing left', async () => {
+    test('afterCommit publishes the rows immediately, and leaves none for the relay pass', async () => {
       const { add, relayed, published } = setUp();
       const key = randomUUID();
       await (await add(['a', 'b'], key)).afterCommit();
@@ -124,7 +124,7 @@ for (const [name, open] of servers) {
       assert.equal(pending, 0);
     });
 
-    test('rows that are sent expire, pending rows do not', async () => {
+    test('only sent rows have an expiry time', async () => {
       const { add, relayed, firestore, rows } = setUp();
       await add(['a'], randomUUID());
       const expiry = async (): Promise<unknown> =>
@@ -135,7 +135,7 @@ for (const [name, open] of servers) {
       assert.ok(Math.abs(at - Date.now() - 8 * 86_400_000) < 60_000);
     });
 
-    test('B10: the reply to a publish, or to its record, is lost: copies have one dedupId and the same bytes', async () => {
+    test('B10: copies that are published after a lost reply have the same dedupId and bytes', async () => {
       const { add, relayed, publisher, firestore } = setUp();
       publisher.failOn(1, 'reply lost');
       await (await add(['a'], randomUUID())).afterCommit();
@@ -150,7 +150,7 @@ for (const [name, open] of servers) {
       assert.deepEqual(new Set(copies.map((copy) => JSON.stringify(copy))).size, 1);
     });
 
-    test('a range is published again from rows that are sent', async () => {
+    test('gap repair republishes a range of sent rows', async () => {
       const { add, relayed, store, publisher, published } = setUp();
       const key = randomUUID();
       await add(['a', 'b', 'c', 'd'], key);
@@ -161,7 +161,7 @@ for (const [name, open] of servers) {
       assert.deepEqual(publisher.published[1], publisher.published[4]);
     });
 
-    test('operations of a message: with the fast path, and through a pass', async (t) => {
+    test('reserve, afterCommit and relay passes use the expected Firestore reads and writes', async (t) => {
       const { add, relayed, firestore } = setUp();
       const key = randomUUID();
       await (await add(['warm'], key)).afterCommit();
@@ -186,14 +186,14 @@ for (const [name, open] of servers) {
         flush: '3 reads, 3 writes',
         reserveLoose: '1 reads, 1 writes',
         flushLoose: '1 reads, 1 writes',
-        // The bound, a read for each shard, and the count of what is blocked.
-        // Includes the three queries for unmigrated data, which later passes do not repeat.
+        // A pass reads the bound, each shard and the count of blocked streams. The first pass also runs three queries
+        // for unmigrated data.
         firstPass: '22 reads, 1 writes',
         idlePass: '18 reads, 0 writes',
       });
     });
 
-    test('the look of a pass for what is due asks for places and leases, and not for messages', async () => {
+    test('the query for pending rows does not fetch message data', async () => {
       const { add, firestore, store } = setUp();
       await add(['a'], randomUUID());
       await add(['b']);
@@ -207,7 +207,7 @@ for (const [name, open] of servers) {
       assert.ok(!PENDING_FIELDS.some((field) => ['message', 'payload'].includes(field)));
     });
 
-    test('operations of a row that a trigger tells of: one that is sent, and one whose writer died', async (t) => {
+    test('tailRow uses the expected Firestore reads and writes for sent and unsent rows', async (t) => {
       const { add, relayed, firestore, rows, published } = setUp();
       const known = new Set<string>();
       const commit = async (key?: string): Promise<Readonly<{ id: string; added: Added }>> => {
@@ -246,13 +246,13 @@ for (const [name, open] of servers) {
   });
 }
 
-/** The name of the one option that is given, which may be in a group. */
+/** Returns the dotted path of the only option in `options`. */
 const pathOf = (options: object): string => {
   const [name = '', value] = Object.entries(options)[0] ?? [];
   return typeof value === 'object' ? `${name}.${pathOf(value as object)}` : name;
 };
 
-test('options are checked when the outbox and the relay are made', async () => {
+test('firestoreOutbox and relay reject invalid options', async () => {
   const firestore = clientOf('127.0.0.1:9');
   assert.throws(() => firestoreOutbox(firestore, { retention: '1s' }), refusal('retention'));
   for (const shards of [0, 257, 1.5])

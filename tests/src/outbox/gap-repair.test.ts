@@ -12,7 +12,7 @@ import { world } from './world.ts';
 const K = { sequenceKey: 'k' };
 const { signal } = new AbortController();
 
-test('gap repair publishes what was sent again, what is pending in its turn, and nothing else', async () => {
+test('gap repair republishes the sent rows of a range and publishes its pending rows in order', async () => {
   const { clock, add, relayOf, store, publisher, failing, texts } = world();
   for (const text of ['a', 'b', 'c']) await add(text, K);
   await relayOf().sweep({ signal });
@@ -28,7 +28,7 @@ test('gap repair publishes what was sent again, what is pending in its turn, and
   assert.deepEqual(await repair.republish('k', { from: 2, to: 3 }), [3]);
 });
 
-test('a number that is committed and cannot be published now must not be skipped', async () => {
+test('gap repair fails with OUTBOX_PENDING if a committed row cannot be published yet', async () => {
   const { clock, add, store, publisher, failing, texts } = world();
   for (const text of ['a', 'b']) await add(text, K);
   failing.set('b', ['refused', 'permanent']);
@@ -42,7 +42,7 @@ test('a number that is committed and cannot be published now must not be skipped
   assert.deepEqual(texts(), ['a', 'a', 'a']);
 });
 
-test('a consumer’s gap is repaired from the outbox: the numbers that the topic lost come, and the stream goes on in order', async () => {
+test("a consumer's sweep repairs a gap from the outbox, and the stream continues in order", async () => {
   const { clock, add, relayOf, store, publisher, published } = world();
   for (const text of ['a', 'b', 'c']) await add(text, K);
   await relayOf().sweep({ signal });

@@ -1,5 +1,6 @@
 /**
- * The invariants, whatever happened: judged by what is committed and by what the topic has received, in that order.
+ * The outbox invariants under any fault schedule. They are checked against the committed rows and the sequence of
+ * published messages.
  */
 import type { OutgoingMessage } from '#shared/core/message.ts';
 import type { Table } from '#shared/outbox/memory/table.ts';

@@ -1,6 +1,6 @@
 /**
- * Publishers with an outbox that are killed at random, on the local stack and on Postgres, which is killed too: what is
- * committed arrives, in order.
+ * Kills outbox publishers at random, on the local stack and on Postgres, which is also killed. Every committed message
+ * must arrive in order.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -22,16 +22,16 @@ import { ordersOf, type StoreOfTask } from './stores.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** A few by default, since each costs the start of a process; `TEST_KILLS` takes more. */
+/** The default is small because each kill needs a process start. Set `TEST_KILLS` for more. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 const KEYS = 8;
 const WORKERS = 2;
-/** How long a database that is killed is away. */
+/** How long a killed database stays down. */
 const AWAY_MS = 500;
 
 type Server = Readonly<{
   store: StoreOfTask;
-  /** SIGKILL to the server itself, which then comes back. */
+  /** Kills the database server with SIGKILL and restarts it. */
   killed?: () => Promise<void>;
   close(): Promise<unknown>;
 }>;
@@ -99,7 +99,7 @@ async function killPublishers(t: TestContext, server: Server): Promise<void> {
   for (let kill = 0; kill < KILLS; kill += 1) {
     const victim = await workers.shift();
     await pause(200 + Math.random() * 1_000);
-    // Its successor is already starting, so that a process is always at work.
+    // Starts the replacement first, so that a process is always running.
     if (kill < KILLS - 1) workers.push(start());
     if (victim !== undefined) await end(victim);
     if (kill === Math.floor((KILLS - 1) / 2)) await server.killed?.();

@@ -1,5 +1,5 @@
 /**
- * Messages that are larger than a row, through the payload store: in memory, and on the local stack's Firestore.
+ * Tests messages that are too large for an outbox row and use the payload store, in memory and on the local Firestore.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -19,7 +19,7 @@ const { signal } = new AbortController();
 const K = { sequenceKey: 'k' };
 const large = (letter: string, bytes = 3_000_000) => ({ ...message(''), data: Buffer.alloc(bytes, letter) });
 
-test('a large message is refused without a payload store, and one that was not prepared', async () => {
+test('add rejects a large message that was not prepared in a payload store', async () => {
   const { clock, store } = world();
   for (const options of [{}, { payloads: memoryPayloads({ clock }) }]) {
     const box = outbox(store, { clock, ...options });
@@ -31,7 +31,7 @@ test('a large message is refused without a payload store, and one that was not p
   assert.equal(store.rows().length, 0);
 });
 
-test('a relay without the payload store leaves large rows, in their order; content that is gone blocks its stream', async () => {
+test('a large row waits for a relay with the payload store, and a missing payload blocks its stream', async () => {
   const { clock, store, relayOf, published } = world();
   const payloads = memoryPayloads({ clock });
   const box = outbox(store, { clock, payloads });
@@ -58,7 +58,7 @@ test('a relay without the payload store leaves large rows, in their order; conte
   assert.deepEqual([stuck?.blocked.number, stuck?.blocked.code], [4, 'PAYLOAD_DONE']);
 });
 
-test('a payload store that does not answer costs the call, and nothing is written', async () => {
+test('a send that fails in the payload store writes no row and does not affect other sends', async () => {
   const { clock, store } = world();
   const payloads = memoryPayloads({ clock });
   const down = { ...payloads, put: () => Promise.reject(new Error('down')) };
@@ -78,7 +78,7 @@ for (const [name, open] of firestoreServers('enforce')) {
     });
     after(() => opened.close());
 
-    test('large messages are published whole: by the fast path, a pass, a sender, and the repair of a gap', async () => {
+    test('afterCommit, relay passes, outboxSender and gap repair publish large messages in full', async () => {
       const { firestore } = opened;
       const suffix = randomUUID();
       const places = { rows: `rows-${suffix}`, streams: `streams-${suffix}`, counters: `counters-${suffix}` };

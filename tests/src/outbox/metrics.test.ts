@@ -6,10 +6,10 @@ import { message, world } from './world.ts';
 
 const { signal } = new AbortController();
 
-test('rows published and failed, their lag, streams that are blocked and the oldest row are measured, without a key or a row in any attribute', async (t) => {
+test('outbox metrics report publishes, failures, lag and blocked streams, without keys or row IDs', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
-  /** Collected once: a gauge that was not set since the last collection is not there. */
+  /** Collects all points once, because a gauge is missing if it was not set since the last collection. */
   const collected = async () => {
     const points = await sdk.points();
     return (name: string) =>
@@ -51,7 +51,7 @@ test('rows published and failed, their lag, streams that are blocked and the old
   await relay.sweep({ signal });
   assert.deepEqual((await collected())('pending.age'), once(0));
 
-  // The fast path counts as the relay does.
+  // The fast path records the same metrics as the relay.
   const box = outbox(store, { clock, relay });
   for (const slot of [{}, { sequenceKey: 'fine' }]) {
     const added = await store.transact(async (transaction) =>
@@ -63,7 +63,7 @@ test('rows published and failed, their lag, streams that are blocked and the old
   assert.deepEqual([third('published'), third('lag')], [once(5), once(5, 35)]);
 });
 
-test('a pass whose time is over reports nothing about what it has not seen', async (t) => {
+test('a relay pass that runs out of time does not set the backlog gauges', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const { clock, add, failing, relayOf } = world();

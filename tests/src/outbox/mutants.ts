@@ -1,6 +1,4 @@
-/**
- * Ways of relaying that break a rule each, to see that the schedules notice.
- */
+/** Relay mutants that each break one rule, to check that the schedules detect it. */
 import type { RelayStore } from '#shared/outbox/outbox-store.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { relay, type Relay } from '#shared/outbox/relay.ts';
@@ -15,14 +13,14 @@ export type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
 
 const IN_ORDER = 'first publishes of a key are 1, 2, 3, …';
 
-/** The real relay, over a store or a publisher with a fault. */
+/** Uses the real relay with a faulty store or publisher. */
 const over = (change: (parts: Parts) => Partial<Parts>): Way => ({
   start: (parts) => asBuilt.start({ ...parts, ...change(parts) }),
 });
 const overStore = (change: (store: Parts['store'], parts: Parts) => Partial<RelayStore>): Way =>
   over((parts) => ({ store: { ...parts.store, ...change(parts.store, parts) } }));
 
-/** A process with another relay. */
+/** Replaces methods of the relay. */
 const overRelay = (change: (parts: Parts, built: Relay) => Partial<Relay>): Way => ({
   start(parts) {
     const { store, publisher, clock, newId } = parts;
@@ -47,7 +45,7 @@ const PASSED = { due: 0, done: 0, failed: 0, blocked: 0, isWhole: true };
 
 const pendingIn = async (store: RelayStore) => pendingOf(store, await store.bound(), 100);
 
-/** B37: each row is leased on its own, so two relays have two rows of a key at the same time. */
+/** B37: each row is leased separately, so two relays can publish rows of one key concurrently. */
 const rowLeases = overRelay(({ store, publisher, newId }) => ({
   flush: async () => {},
   async sweep() {
@@ -66,7 +64,7 @@ const rowLeases = overRelay(({ store, publisher, newId }) => ({
   },
 }));
 
-/** B16: the bound is what was seen last, whether it was published or not. */
+/** B16: the scan bound advances to the last row that was read, even if it was not published. */
 const lastSeen = overStore((store) => ({
   async pending(...args) {
     const page = await store.pending(...args);
@@ -76,7 +74,7 @@ const lastSeen = overStore((store) => ({
   },
 }));
 
-/** The stream is leased correctly, and `width` of its rows are published at once. */
+/** Leases the stream correctly, but publishes `width` of its rows concurrently. */
 const outstanding = (width: number): Way =>
   overRelay(({ store, publisher, newId }) => {
     const drain = async (ref: StreamRef): Promise<void> => {
@@ -109,9 +107,7 @@ const outstanding = (width: number): Way =>
     };
   });
 
-/**
- * B4: the publisher publishes its own row after its commit, whichever relay has the key and whatever comes before it.
- */
+/** B4: the writer publishes its row after the commit, ignoring the key's lease and earlier rows. */
 const fastWithoutLease = overRelay(({ store, publisher }) => ({
   async flush(ref, upTo) {
     const [row] = await store.after(ref, upTo - 1, 1);
@@ -128,10 +124,10 @@ const unknownCounts = over(({ publisher }) => ({
   publisher: { publish: (outgoing) => publisher.publish(outgoing).catch(() => 'perhaps') },
 }));
 
-/** B1: the bound is always the lag before now, wherever the oldest pending row is. */
+/** B1: the scan bound is always five minutes ago, even if an older row is pending. */
 const boundByLag = overStore((_store, { clock }) => ({ bound: async () => clock.now() - 300_000 }));
 
-/** Rows leave the selection without their stream taking their place. */
+/** Parks rows without marking their stream as parked, so no query finds them again. */
 const parkedAlone = overStore((store) => ({
   writeStream: (ref, version, state, sent, selection) =>
     store.writeStream(
@@ -143,10 +139,10 @@ const parkedAlone = overStore((store) => ({
     ),
 }));
 
-/** B6: rows are stamped by the clock of the process that commits them. */
+/** B6: rows get their timestamp from the writer's clock. */
 const stampedByWorker: Way = { ...asBuilt, stamp: (clock) => () => clock.now() };
 
-/** B3: each run of the transaction's function mints another ID. */
+/** B3: each retry of a transaction generates a new ID. */
 const freshIds: Way = {
   start(parts) {
     const built = asBuilt.start(parts);

@@ -1,4 +1,4 @@
-/** What is pending and due in all shards, at most `limit` of each, each shard longest due first. */
+/** Returns up to `limit` due rows from each shard, oldest first within a shard. */
 import type { PendingRow, RelayStore } from '#shared/outbox/outbox-store.ts';
 
 export async function pendingOf(

@@ -1,9 +1,9 @@
 /**
- * Plays one schedule against a way of relaying, on virtual time, and says which invariants it broke.
+ * Runs one schedule against the relay or a mutant in virtual time, and returns the violated invariants.
  *
- * Three processes share one store and one topic. Each makes its calls and passes over the outbox now and then; it is
- * paused, or dies at any request and is replaced. A way may be told of rows by events, of which some are lost, late, or
- * come twice. After a while nothing fails any more: by then everything must be published.
+ * Three processes share one store and one topic. Each adds messages and runs periodic relay passes. A process can be
+ * paused, or crash at any request and be replaced. It may also receive trigger events for new rows, which can be lost,
+ * late or duplicated. The faults eventually stop, and every row must then be published.
  */
 import { type Clock, sleep } from '#shared/core/clock.ts';
 import { storeUnavailable, TransientError } from '#shared/core/errors.ts';
@@ -27,19 +27,19 @@ import { message } from './world.ts';
 export type Parts = Readonly<{
   store: MemoryOutbox;
   publisher: Publisher;
-  /** The process, with a wall clock that may be wrong. */
+  /** The process's clock, whose wall time may be skewed. */
   clock: Clock;
   newId: () => string;
 }>;
 
-/** One process's way of adding and relaying. */
+/** An implementation of one process's writer and relay. */
 export type Way = Readonly<{
-  /** How rows are stamped; undefined: by the store. */
+  /** The source of row timestamps. By default the store sets them. */
   stamp?: (clock: Clock) => () => number;
   start(parts: Parts): Readonly<{
     pass(signal: AbortSignal): Promise<unknown>;
     add(texts: readonly string[], slot: SlotOptions, fast: boolean): Promise<Added>;
-    /** What it does with the event of a row. Absent: it is told nothing. */
+    /** Handles the trigger event for a row. If absent, the process receives no events. */
     tell?(id: string): Promise<unknown>;
   }>;
 }>;
@@ -70,15 +70,15 @@ export const withTrigger: Way = {
   },
 };
 
-/** When the events of a row come, in milliseconds after its commit: lost, once, twice, late, or two of them at once. */
+/** The delays of a row's trigger events after its commit, in milliseconds: lost, once, twice, late, or two at once. */
 const EVENTS: readonly (readonly number[])[] = [[], [100], [100, 2_000], [40_000], [300, 300]];
-/** By its ID, so that a schedule is the same each time. */
+/** Chooses by the row's ID, so that a schedule is reproducible. */
 const drawnBy = (id: string, among: number): number =>
   Buffer.from(hashOf('event', id)).readUInt32BE(0) % among;
 
 const WORKERS = 3;
 const PASS_EVERY_MS = 60_000;
-/** Several times as long as a lease, a pause and the longest backoff together. */
+/** Several times the sum of a lease, a process pause and the longest backoff. */
 const LIMIT_MS = FAULTS_END_MS + 1_800_000;
 
 export async function play(
@@ -177,7 +177,7 @@ export async function play(
         outcomes[index] = { kind: 'committed' };
         await added.afterCommit();
       } catch {
-        // The outcome is unknown: it may be committed, now or later.
+        // The result is unknown. The transaction may have committed or may still commit.
       }
     };
     clock.after(at, () => void make());

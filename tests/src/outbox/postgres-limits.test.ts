@@ -27,7 +27,9 @@ after(() => server?.close());
 const MAX_KEYS = 420;
 const MESSAGE = { topic: 'orders', data: Buffer.from('x'), attributes: {} };
 
-test('plain sends take no lock, IDs take few, and keys stop at a limit', { skip }, async (t) => {
+test('a transaction takes few advisory locks, and fails if it uses too many sequence keys', {
+  skip,
+}, async (t) => {
   const { pool } = await openOutbox(t, server!);
   const box = outbox(postgresOutbox(pool, { projectId: 'shop', log: silent }));
   await inTransaction(pool, async (tx) => {
@@ -69,7 +71,7 @@ test('the relay reads large rows a few at a time', { skip }, async (t) => {
   assert.equal(Math.max(...pages), 2);
 });
 
-test('one pass deletes a whole backlog of expired rows', { skip }, async (t) => {
+test('one relay pass deletes a whole backlog of expired rows', { skip }, async (t) => {
   const { pool, store } = await openOutbox(t, server!);
   await pool.query(`insert into outbox.outbox_row (id, topic, message, slot_count, shard, state, created_ms, sent_ms)
     select n, 'orders', '', 1, 0, 1, 1, 1 from generate_series(1, 3500) n`);
@@ -77,7 +79,7 @@ test('one pass deletes a whole backlog of expired rows', { skip }, async (t) => 
   await until(async () => (await pool.query('select from outbox.outbox_row limit 1')).rowCount === 0);
 });
 
-test('an unordered row that is being retried is listed', { skip }, async (t) => {
+test('listRetryingRows returns an unordered row whose publish failed', { skip }, async (t) => {
   const { pool, store, write } = await openOutbox(t, server!);
   await write('lost');
   const admin = postgresOutboxAdmin(pool, 'outbox');

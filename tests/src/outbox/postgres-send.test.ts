@@ -13,7 +13,9 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 const [binaries] = postgresBinaries();
 const message = { topic: 'orders', data: Buffer.from('x'), attributes: { dedupId: 'order-17' } };
 
-test('the transaction of a caller', { skip: !binaries && 'no postgres on this machine' }, async (t) => {
+test("the Postgres outbox in an application's own transaction", {
+  skip: !binaries && 'no postgres on this machine',
+}, async (t) => {
   assert.ok(binaries !== undefined);
   const server = await startPostgres(binaries);
   const pool = poolOf(server.config);
@@ -36,7 +38,7 @@ test('the transaction of a caller', { skip: !binaries && 'no postgres on this ma
     assert.deepEqual([await count('outbox.outbox_row'), await count('outbox.outbox_counter')], [0, 0]);
   };
 
-  await t.test('send rejects a pool with the call to use', async () => {
+  await t.test('send rejects a pool and suggests inTransaction', async () => {
     await assert.rejects(box.send(pool, message), /a pool.*inTransaction/);
   });
 
@@ -81,14 +83,14 @@ test('the transaction of a caller', { skip: !binaries && 'no postgres on this ma
     });
   }
 
-  await t.test('a failed add without written is logged, because COMMIT rolls back silently', async () => {
+  await t.test('a failed add is logged if the caller commits without calling written()', async () => {
     await client.query('begin; alter table outbox.outbox_row add check (false)');
     (await box.reserve(client)).add(message);
     await client.query('commit');
     await assertLostAndLogged();
   });
 
-  await t.test('send numbers its messages, and repeats nothing under the same id', async () => {
+  await t.test('send numbers its messages, and adds no rows if it is repeated with the same ID', async () => {
     const options = { sequenceKey: 'k', id: 'request 1' };
     const send = () => inTransaction(pool, (tx) => box.send(tx, [message, message], options));
     const [first, second] = [await send(), await send()];

@@ -18,7 +18,7 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 const [binaries] = postgresBinaries();
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
-test('SQL writes the outbox', {
+test('writing to the outbox with plain SQL', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, async (suite) => {
   assert.ok(binaries !== undefined);
@@ -80,7 +80,7 @@ test('SQL writes the outbox', {
     );
   });
 
-  await suite.test('the examples in the manual run', async () => {
+  await suite.test('the SQL examples in docs/transactions.md publish their messages', async () => {
     const { schema, publish } = await open();
     const page = readFileSync(new URL('../../../docs/transactions.md', import.meta.url), 'utf8');
     for (const [, sql = ''] of page.matchAll(/```sql\n([^`]*outbox\.outbox(?: |_send)[^`]*)```/g))
@@ -91,7 +91,7 @@ test('SQL writes the outbox', {
     ]);
   });
 
-  await suite.test('the function sends bytes, attributes and unordered messages', async () => {
+  await suite.test('outbox_send publishes an unordered message with binary data and attributes', async () => {
     const { send, publish } = await open();
     const topic = 'projects/other/topics/mail';
     const { rows } = await pool.query(send(`$1, $2::bytea, id => 'a', attributes => '{"delay": "60"}'`), [
@@ -106,7 +106,7 @@ test('SQL writes the outbox', {
   });
 
   await suite.test(
-    'a multi-row insert is numbered in its order, and a relay with fewer shards finds it',
+    'a multi-row insert is numbered in row order, and a relay with fewer shards publishes it',
     async () => {
       const { insert, publish } = await open(1);
       await pool.query(
@@ -119,7 +119,7 @@ test('SQL writes the outbox', {
     },
   );
 
-  await suite.test('a repeated id adds nothing, and fails if its message differs', async () => {
+  await suite.test('a repeated ID adds no row, and fails if its message differs', async () => {
     const { insert, send, publish } = await open();
     const same = insert(`values ('e', 'order', '1', 'T', '1')`);
     const results = await Promise.all(range(5).map(() => pool.query(same)));
@@ -186,7 +186,7 @@ test('SQL writes the outbox', {
       assert.equal(shard, shardOf(JSON.stringify([key, epoch]), SHARDS));
   });
 
-  await suite.test('an outdated snapshot gives a serialization failure', async (t) => {
+  await suite.test('an insert from an outdated snapshot fails with a serialization error', async (t) => {
     const { insert, publish } = await open();
     const client = await connect(t);
     const row = insert(`values (default, 'order', '1', 'T', '1')`);
@@ -252,19 +252,22 @@ test('SQL writes the outbox', {
     assert.equal((await publish()).length, 2);
   });
 
-  await suite.test('a transaction cannot fill the lock table of the server', async (t) => {
-    const { insert } = await open();
-    const client = await connect(t);
-    const { rows } = await client.query<{ max: number }>(
-      `select current_setting('max_locks_per_transaction')::int * current_setting('max_connections')::int / 2 as max`,
-    );
-    const max = rows[0]?.max ?? 0;
-    const oneMore = insert(`values (default, 'order', 'another', 'T', '1')`);
-    await client.query('begin');
-    await client.query(insert(`select n, 'order', n % ${max}, 'T', '1' from generate_series(0, ${max}) n`));
-    await assert.rejects(client.query(oneMore), { message: new RegExp(`at most ${max} sequence keys`) });
-    await client.query(`rollback; ${oneMore}`);
-  });
+  await suite.test(
+    "a transaction with too many sequence keys fails before it fills the server's lock table",
+    async (t) => {
+      const { insert } = await open();
+      const client = await connect(t);
+      const { rows } = await client.query<{ max: number }>(
+        `select current_setting('max_locks_per_transaction')::int * current_setting('max_connections')::int / 2 as max`,
+      );
+      const max = rows[0]?.max ?? 0;
+      const oneMore = insert(`values (default, 'order', 'another', 'T', '1')`);
+      await client.query('begin');
+      await client.query(insert(`select n, 'order', n % ${max}, 'T', '1' from generate_series(0, ${max}) n`));
+      await assert.rejects(client.query(oneMore), { message: new RegExp(`at most ${max} sequence keys`) });
+      await client.query(`rollback; ${oneMore}`);
+    },
+  );
 
   await suite.test('only a granted account can write, whatever its search path', async (t) => {
     const { schema, insert, publish } = await open();
@@ -313,7 +316,7 @@ test('SQL writes the outbox', {
   );
 
   await suite.test(
-    'the tables of cd87276a work, and store inserts in replica mode once migrated',
+    'tables from release cd87276a work, and accept inserts in replica mode after migration',
     async (t) => {
       await pool.query('create database released');
       const { host, port, user } = server.config;
@@ -345,27 +348,30 @@ test('SQL writes the outbox', {
     },
   );
 
-  await suite.test('TypeScript runs on version 1, and the migration keeps a table named outbox', async () => {
-    const schema = 'public';
-    const migrations = (name: string) => OUTBOX_TABLES.migrations(name).slice(0, 1);
-    await migrateStore(pool, { schema }, { ...OUTBOX_TABLES, migrations });
-    const store = postgresOutbox(pool, { schema, projectId: 'shop' });
-    await inTransaction(pool, async (tx) => {
-      (await outbox(store).reserve(tx, { sequenceKey: 'k' })).add({
-        topic: 'order',
-        data: Buffer.from('x'),
-        attributes: {},
+  await suite.test(
+    "the store works on version 1 tables, and migration keeps a user's table named outbox",
+    async () => {
+      const schema = 'public';
+      const migrations = (name: string) => OUTBOX_TABLES.migrations(name).slice(0, 1);
+      await migrateStore(pool, { schema }, { ...OUTBOX_TABLES, migrations });
+      const store = postgresOutbox(pool, { schema, projectId: 'shop' });
+      await inTransaction(pool, async (tx) => {
+        (await outbox(store).reserve(tx, { sequenceKey: 'k' })).add({
+          topic: 'order',
+          data: Buffer.from('x'),
+          attributes: {},
+        });
+        await store.written(tx);
       });
-      await store.written(tx);
-    });
-    const publisher = memoryPublisher();
-    await relay(store, publisher).sweep({ signal: new AbortController().signal });
-    assert.equal(publisher.published.length, 1);
-    await pool.query(`create table outbox as select 'mine' as note`);
-    await migrateOutbox(pool, { schema });
-    const { rows } = await pool.query(
-      `select note, number from outbox, outbox_send('order', '', sequence_key => 'k')`,
-    );
-    assert.deepEqual(rows, [{ note: 'mine', number: '2' }]);
-  });
+      const publisher = memoryPublisher();
+      await relay(store, publisher).sweep({ signal: new AbortController().signal });
+      assert.equal(publisher.published.length, 1);
+      await pool.query(`create table outbox as select 'mine' as note`);
+      await migrateOutbox(pool, { schema });
+      const { rows } = await pool.query(
+        `select note, number from outbox, outbox_send('order', '', sequence_key => 'k')`,
+      );
+      assert.deepEqual(rows, [{ note: 'mine', number: '2' }]);
+    },
+  );
 });

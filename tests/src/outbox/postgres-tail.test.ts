@@ -61,13 +61,15 @@ function startRelay(
   return { published, warnings, counts, stop };
 }
 
-test('commits are published without polling, and a stopped relay leaves no slot', { skip }, async (t) => {
+test('log tailing publishes commits without polling, and a stopped relay leaves no replication slot', {
+  skip,
+}, async (t) => {
   const schema = 'My-Outbox';
   const { store, url, createPublication, write, slots } = await openOutbox(t, server!, schema);
   await createPublication();
   const { published, warnings, counts, stop } = startRelay(t, store, { connection: url, schema });
   await until(() => counts.starts === 1);
-  // More rows than the passes that follow the start could find.
+  // Writes more rows than the initial passes could find, so that tailing must publish some.
   for (const [index, key] of ['a', undefined, 'a', 'b', undefined].entries()) {
     await write(String(index), key);
     await until(() => published.length > index);
@@ -80,7 +82,7 @@ test('commits are published without polling, and a stopped relay leaves no slot'
   await until(async () => (await slots()).length === 0);
 });
 
-test('a quiet outbox retains no WAL while other tables change', { skip }, async (t) => {
+test("an idle outbox's replication slot retains no WAL while other tables change", { skip }, async (t) => {
   const { store, config, pool, createPublication } = await openOutbox(t, server!);
   await createPublication();
   const { counts } = startRelay(t, store, { connection: config }, 10);
@@ -116,7 +118,7 @@ test('a silent connection is replaced, and the commits that it missed are publis
   assert.equal(warnings[0], 'Postgres did not respond within 30 s.');
 });
 
-test('a missing right or publication is reported once, and tailing starts after the fix', {
+test('a missing privilege or publication is reported once, and tailing starts after the fix', {
   skip,
 }, async (t) => {
   const { store, config, pool, write } = await openOutbox(t, server!);
@@ -171,7 +173,7 @@ test('the tail stops while it would count as a synchronous standby', { skip }, a
 
 const pgbouncer = pgbouncerProgram();
 
-test('through PgBouncer the warning names --direct-url', {
+test('tailing through PgBouncer logs a warning that suggests --direct-url', {
   skip: skip || (pgbouncer === undefined && 'no pgbouncer on this machine'),
 }, async (t) => {
   const { store, config, createPublication } = await openOutbox(t, server!);

@@ -1,4 +1,4 @@
-/** The outbox in a real Postgres: the contract, and messages of jobs that leave with their completion. */
+/** Tests the outbox in a real Postgres: the contract, and messages that are committed with a job's completion. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silent } from '#shared/core/log.ts';
@@ -49,14 +49,14 @@ if (binaries === undefined) {
     test('the outbox through PgBouncer', { skip: 'no pgbouncer on this machine' }, () => {});
   else contract(`Postgres ${binaries.name} behind PgBouncer in transaction mode`, binaries, pgbouncer);
 
-  test('an error of a row fails its transaction, whether or not the caller waits for the rows', async (t) => {
+  test('a failed row insert fails its transaction, whether or not the caller awaits written()', async (t) => {
     const { pool, store, close } = await open();
     t.after(close);
     const message = { topic: 't', data: Buffer.from('x'), attributes: {} };
     const add = (id: string, waits: boolean) =>
       inTransaction(pool, async (tx) => {
         const slot = await outbox(store).reserve(tx, { id });
-        // What the library does not do: the same row twice.
+        // Forces a duplicate row ID, which the library never produces.
         await tx.query(
           `insert into outbox.outbox_row (id, topic, message, slot_count, shard, created_ms)
             select encode(sha256('x'), 'hex'), 't', '', 1, 0, 0`,
@@ -81,7 +81,7 @@ if (binaries === undefined) {
     assert.equal((await pool.query('select from outbox.outbox_row')).rows.length, 1);
   });
 
-  test('each reserve adds its messages: twice in one transaction, and on a pooled client that comes back', async (t) => {
+  test('repeated reserve calls all add their messages, within a transaction and on a reused client', async (t) => {
     const { pool, store, close } = await open();
     t.after(close);
     const box = outbox(store);
@@ -106,7 +106,7 @@ if (binaries === undefined) {
     );
   });
 
-  test('what a job publishes leaves with its completion, once, and what was sent is deleted after its retention', async (t) => {
+  test("a completed job's messages are published once, and sent rows are deleted after their retention", async (t) => {
     const { pool, store, close } = await open();
     t.after(close);
     await migrate(pool);

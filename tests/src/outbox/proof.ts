@@ -1,6 +1,4 @@
-/**
- * The property over a number of random schedules, in threads.
- */
+/** Checks the outbox invariants over random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import { asBuilt, play } from './play.ts';
 import { schedules } from './schedule.ts';

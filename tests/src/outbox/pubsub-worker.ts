@@ -1,6 +1,6 @@
 /**
- * A process that commits orders with their messages, publishes by the fast path, and relays what others left behind, until
- * it is killed. Started by kills.test.ts here and in order/; it ends with its parent.
+ * A process that commits orders with their messages, publishes them on the fast path and relays other processes' rows,
+ * until it is killed. The kills.test.ts files here and in order/ start it, and it exits with its parent.
  */
 import { randomUUID } from 'node:crypto';
 import { flushCompileCache } from 'node:module';
@@ -16,7 +16,7 @@ export type PublishingTask = Readonly<{
   store: StoreOfTask;
   pubsub: string;
   keys: number;
-  /** At most, between two orders: what reads them shares the machine. Default: none. */
+  /** The maximum delay between orders, which leaves CPU time for consumers. There is no delay by default. */
   pauseMs?: number;
 }>;
 
@@ -47,7 +47,7 @@ for (let count = 0; ; count += 1) {
     hasBegun = true;
     await afterCommit();
   } catch {
-    // Contention, or a server that is going: the next order is another one.
+    // The cause is contention or a server that is going down. Continue with a new order.
   }
   if (task.pauseMs !== undefined) await pause(Math.random() * task.pauseMs);
 }

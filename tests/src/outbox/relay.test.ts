@@ -9,7 +9,7 @@ import { message, world } from './world.ts';
 const K = { sequenceKey: 'k' };
 const { signal } = new AbortController();
 
-test('B1: rows that lay for longer than the lag, because every relay was down, are published', async () => {
+test('B1: rows are published even if every relay was down for an hour', async () => {
   const { clock, add, relayOf, store, texts } = world();
   await relayOf().sweep({ signal });
   const bound = await store.bound();
@@ -21,7 +21,7 @@ test('B1: rows that lay for longer than the lag, because every relay was down, a
   assert.deepEqual(texts().toSorted(), ['a', 'b']);
 });
 
-test('B1: the bound never passes a row that is pending, and never moves back', async () => {
+test('B1: the scan bound never passes a pending row and never moves backwards', async () => {
   const { clock, add, relayOf, store, failing, texts } = world();
   const relay = relayOf();
   await relay.sweep({ signal });
@@ -31,7 +31,7 @@ test('B1: the bound never passes a row that is pending, and never moves back', a
     Array.from({ length: 9 }, () => 'refused' as const),
   );
   await add('a', K);
-  // Its process has the row for longer than all passes take.
+  // This row stays leased to its writer during all of the passes.
   await add('mine');
   const held = store.rows()[1]?.row.id ?? '';
   await store.claim(held, 'me', 86_400_000);
@@ -51,7 +51,7 @@ test('B1: the bound never passes a row that is pending, and never moves back', a
   assert.equal(after, clock.now() - 300_000);
 });
 
-test('B2: a blocked stream with more than a page of the oldest rows hides no other stream', async () => {
+test('B2: a blocked stream with more than a page of old rows does not delay other streams', async () => {
   const { add, relayOf, failing, texts } = world();
   failing.set('poison', ['permanent']);
   await add('poison', K);
@@ -79,7 +79,7 @@ test('B3: a transaction whose commit was applied and whose reply was lost has on
   assert.deepEqual((await add('b', K)).numbers, [2]);
 });
 
-test('B4: the fast path of a late row publishes those before it first', async () => {
+test("B4: afterCommit publishes the stream's earlier rows before its own row", async () => {
   const { store, clock, relayOf, add, texts } = world();
   const box = outbox(store, { clock, relay: relayOf() });
   await add('c0', K);
@@ -91,7 +91,7 @@ test('B4: the fast path of a late row publishes those before it first', async ()
   assert.deepEqual(texts(), ['c0', 'c1', 'c2']);
 });
 
-test('B4: the fast path does nothing while another relay has the key, and that relay sees its row', async () => {
+test("B4: afterCommit leaves its row to another relay that holds the key's lease", async () => {
   const { store, clock, relayOf, add, failing, texts } = world();
   failing.set('a', [{ milliseconds: 2_000 }]);
   await add('a', K);
@@ -117,7 +117,7 @@ test('B5: one publish is outstanding for each key, and keys do not wait for each
   assert.equal(mostOutstanding(), 1);
 });
 
-test('B6: rows are stamped and the bound is moved by the store’s clock, whatever the processes’ clocks say', async () => {
+test("B6: row timestamps and the scan bound use the store's clock, not the process's clock", async () => {
   const { clock, store, relayOf, texts } = world();
   for (const skewMs of [-240_000, 240_000, 86_400_000]) {
     const skewed = { ...clock, now: () => clock.now() + skewMs };
@@ -134,7 +134,7 @@ test('B6: rows are stamped and the bound is moved by the store’s clock, whatev
   assert.deepEqual(texts(), ['-240000', '240000', '86400000']);
 });
 
-test('B7: a publish of unknown outcome ends the run; its row is the first of the next', async () => {
+test('B7: a failed publish stops its stream, which resumes with the same row after a backoff', async () => {
   const { clock, store, relayOf, add, failing, texts } = world();
   for (const text of ['a', 'b', 'c']) await add(text, K);
   failing.set('b', ['refused']);
@@ -150,7 +150,7 @@ test('B7: a publish of unknown outcome ends the run; its row is the first of the
   assert.deepEqual(texts(), ['a', 'b', 'c']);
 });
 
-test('a relay on a machine that was suspended publishes nothing under the lease that it had', async () => {
+test('a relay that was suspended past its lease publishes no more rows under that lease', async () => {
   const { clock, add, relayOf, publisher, texts } = world();
   for (const text of ['a', 'b', 'c']) await add(text, K);
   const { publish } = publisher;
@@ -169,7 +169,7 @@ test('a relay on a machine that was suspended publishes nothing under the lease 
   assert.deepEqual(texts(), ['a', 'a', 'b', 'c'], 'one copy of what was on its way, and none after it');
 });
 
-test('a relay that was suspended while it claimed a row without order does not publish it', async () => {
+test('a relay that was suspended past its claim of an unordered row does not publish it', async () => {
   const { clock, add, store, relayOf, texts } = world();
   await add('a');
   await clock.advance(60_000);
@@ -186,7 +186,7 @@ test('a relay that was suspended while it claimed a row without order does not p
   assert.deepEqual(texts(), ['a'], 'another relay has published it');
 });
 
-test('B37: a relay that stalls past its lease is not recorded; copies have the row’s dedupId', async () => {
+test('B37: if a relay stalls past its lease, another relay republishes with the same dedupIds', async () => {
   const { clock, store, relayOf, add, published, texts } = world();
   for (const text of ['a', 'b']) await add(text, K);
   const stalled: RelayStore = {
@@ -207,7 +207,7 @@ test('B37: a relay that stalls past its lease is not recorded; copies have the r
   assert.deepEqual(ref && (await store.readStream(ref)).state?.sent, 2);
 });
 
-test('B37: a row that fails again and again waits longer each time, up to the limit', async () => {
+test("B37: a failing row's backoff doubles up to one minute", async () => {
   const { clock, relayOf, add, failing, store } = world();
   await add('a', K);
   failing.set(
@@ -226,7 +226,7 @@ test('B37: a row that fails again and again waits longer each time, up to the li
   assert.deepEqual(pauses, [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000, 60_000]);
 });
 
-test('a poison row blocks its stream, visibly, until an operator resumes it', async () => {
+test('a poison row blocks its stream and is listed as a failure until an operator resumes it', async () => {
   const { relayOf, add, failing, texts } = world();
   failing.set('bad', ['permanent']);
   for (const text of ['a', 'bad', 'c']) await add(text, K);
@@ -246,7 +246,7 @@ test('a poison row blocks its stream, visibly, until an operator resumes it', as
   assert.deepEqual((await relay.listFailures()).streams, []);
 });
 
-test('a poison row, or one that an operator deleted, can be skipped: its stream goes on behind it', async () => {
+test('skip continues a stream after a poison row or a deleted row', async () => {
   const table = memoryTable();
   const { clock, relayOf, add, failing, texts, store } = world({ table });
   failing.set('bad', ['permanent']);
@@ -265,7 +265,7 @@ test('a poison row, or one that an operator deleted, can be skipped: its stream 
   assert.deepEqual([await relay.skip('k'), await relay.skip('unknown')], [undefined, undefined]);
 });
 
-test('a row without order that can never be published is set aside, and can be put back', async () => {
+test('an unordered row that fails permanently is listed as a failure, and reopen retries it', async () => {
   const { relayOf, add, failing, texts, store } = world();
   failing.set('bad', ['permanent']);
   await add('bad');
@@ -281,7 +281,7 @@ test('a row without order that can never be published is set aside, and can be p
   assert.ok(store.rows().every(({ state }) => state === 'sent'));
 });
 
-test('a row without order belongs to its writer for 30 s, then to any relay', async () => {
+test('an unordered row is leased to its writer for 30 s, and then any relay can publish it', async () => {
   const { clock, store, relayOf, texts } = world();
   const box = outbox(store, { clock, relay: relayOf() });
   await store.transact(async (transaction) => (await box.reserve(transaction)).add(message('a')));
@@ -293,7 +293,7 @@ test('a row without order belongs to its writer for 30 s, then to any relay', as
   assert.deepEqual(texts(), ['a']);
 });
 
-test('fast paths of one process share runs, and each resolves with its row published', async () => {
+test('concurrent afterCommit calls share leases, and each resolves after its row is published', async () => {
   const { clock, store, relayOf, failing, texts, mostOutstanding } = world();
   const box = outbox(store, { clock, relay: relayOf() });
   failing.set('0', [{ milliseconds: 1_000 }]);
@@ -328,7 +328,7 @@ test('fast paths of one process share runs, and each resolves with its row publi
   assert.equal(mostOutstanding(), 1);
 });
 
-test('the loop survives failures of the store, and ends with its signal', async () => {
+test('the relay loop survives store failures and ends when its signal is aborted', async () => {
   let isDown = true;
   const { clock, add, relayOf, texts } = world({
     network: async (request, send) => {
@@ -350,7 +350,7 @@ test('the loop survives failures of the store, and ends with its signal', async 
   assert.deepEqual(texts(), ['a', 'b']);
 });
 
-test('a pass that runs out of time leaves the rest, and the bound below it', async () => {
+test('a relay pass that runs out of time does not move the scan bound past the remaining rows', async () => {
   const { clock, add, relayOf, store, failing, texts } = world();
   for (let row = 0; row < 30; row += 1) await add(`${row}`, { sequenceKey: `k${row}` });
   for (let row = 0; row < 30; row += 1) failing.set(`${row}`, [{ milliseconds: 1_000 }]);

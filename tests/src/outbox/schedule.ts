@@ -1,5 +1,6 @@
 /**
- * What may happen to a few calls and the processes that make and relay them: random, and replayable from a seed.
+ * Random schedules of outbox calls and of faults in the processes that write and relay them. A seed reproduces a
+ * schedule.
  */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
@@ -30,21 +31,21 @@ const REQUESTS = [
 type Request = (typeof REQUESTS)[number];
 export type Site = Named<Request>;
 
-/** Every await waits for one of these. */
+/** The crash points before and after each kind of request. */
 export const sites: readonly Site[] = placesOf(REQUESTS);
 
 export type Schedule = Readonly<{
-  /** `key` 2 is none. `fast`: publishes after its commit; the others leave it to the relays. */
+  /** A `key` of 2 means no key. A `fast` call publishes after its commit. Other calls leave that to the relays. */
   calls: readonly Readonly<{ at: number; worker: number; key: number; count: number; fast: boolean }>[];
   faults: readonly (NetworkFault | undefined)[];
-  /** No relay makes a pass. */
+  /** Periods in which no relay runs. */
   down: readonly Readonly<{ at: number; milliseconds: number }>[];
-  /** The topic takes nothing. */
+  /** Periods in which the topic is unavailable. */
   away: readonly Readonly<{ at: number; milliseconds: number }>[];
   pauses: readonly Readonly<{ at: number; worker: number; milliseconds: number }>[];
-  /** The process that passes the site as the `hit`-th dies there. */
+  /** The planned process crashes. */
   deaths: readonly Death<Site>[];
-  /** How wrong the wall clock of each process is. */
+  /** The wall clock skew of each process. */
   skews: readonly [number, number, number];
 }>;
 
@@ -59,7 +60,7 @@ const at = fc.oneof(
   { weight: 2, arbitrary: fc.nat(FAULTS_END_MS - 200_000) },
   { weight: 1, arbitrary: fc.nat(3_000) },
 );
-/** With more of the rare cases. */
+/** Gives extra weight to the crash points that are rarely reached. */
 const site = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom(...sites) },
   {

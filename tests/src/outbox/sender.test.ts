@@ -4,7 +4,7 @@ import { storeUnavailable } from '#shared/core/errors.ts';
 import { outboxSender } from '#shared/outbox/sender.ts';
 import { message, world } from './world.ts';
 
-test('what is sent while a commit is in flight shares the next one, in order', async () => {
+test('messages that are sent during a commit are batched into the next commit, in order', async () => {
   let commits = 0;
   const { clock, store, relayOf, texts } = world({
     network: (request, send) => {
@@ -27,7 +27,7 @@ test('what is sent while a commit is in flight shares the next one, in order', a
   assert.equal(commits, 3);
 });
 
-test('B3: a commit of unknown outcome is asked again under its name', async () => {
+test('B3: a commit with an unknown result is retried with the same ID and adds one row', async () => {
   let lost = 0;
   const { clock, store } = world({ maxAttempts: 1 });
   const { send } = outboxSender(
@@ -45,7 +45,7 @@ test('B3: a commit of unknown outcome is asked again under its name', async () =
   assert.deepEqual(await send('k', message('b')), [2]);
 });
 
-test('one bad message fails its own caller alone; a store that is down fails every caller', async () => {
+test('an invalid message fails only its own send, and a store outage does not use up a number', async () => {
   let isDown = false;
   const { clock, store } = world();
   const { send } = outboxSender(
@@ -81,7 +81,7 @@ test('one bad message fails its own caller alone; a store that is down fails eve
   });
 });
 
-test('a commit is no larger than a request may be', async () => {
+test('outboxSender splits large batches so that each commit stays within the request limits', async () => {
   const sizes: number[] = [];
   const { clock, store } = world();
   const counting = {

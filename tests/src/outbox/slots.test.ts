@@ -1,7 +1,4 @@
-/**
- * What a transaction's function may do with its slot: run again, decide otherwise, catch what `add` throws, be rolled
- * back.
- */
+/** Tests outbox slots in transactions that retry, take another branch, catch an error from `add` or roll back. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemoryOutboxTransaction } from '#shared/outbox/memory/index.ts';
@@ -14,7 +11,7 @@ const { signal } = new AbortController();
 for (const slot of [K, {}]) {
   const name = slot === K ? 'with a key' : 'without order';
 
-  test(`${name}: rows of a run that was not committed are never published, whatever its caller keeps`, async () => {
+  test(`${name}: afterCommit never publishes rows from an uncommitted transaction attempt`, async () => {
     const { clock, store, relayOf, texts } = world();
     const relay = relayOf();
     const box = outbox(store, { clock, relay });
@@ -26,7 +23,7 @@ for (const slot of [K, {}]) {
       const reserved = await box.reserve(transaction, slot);
       added = reserved.add(message('a'));
       runs += 1;
-      // Another transaction comes between, which makes this one needless.
+      // A concurrent transaction forces a retry, which then has nothing to do.
       if (runs === 1) await store.transact(async (other) => other.set('own', 'done'));
     };
     await clock.until(store.transact(work));
@@ -43,7 +40,7 @@ for (const slot of [K, {}]) {
     assert.deepEqual(texts(), []);
   });
 
-  test(`${name}: a slot that is reserved again in a run replaces the first, which refuses`, async () => {
+  test(`${name}: reserving a slot again makes the first slot fail with SLOT_USED`, async () => {
     const { clock, store } = world();
     const box = outbox(store, { clock });
     let slots: OutboxSlot[] = [];
@@ -60,7 +57,7 @@ for (const slot of [K, {}]) {
     assert.deepEqual([second.isRepeat, store.rows().length], [false, 1]);
   });
 
-  test(`${name}: add that was refused for its message has written nothing and may be called again`, async () => {
+  test(`${name}: add writes nothing if it rejects a message, and can be called again`, async () => {
     const { clock, store, relayOf, published } = world();
     const box = outbox(store, { clock, relay: relayOf() });
     const added = await store.transact(async (transaction) => {
@@ -78,7 +75,7 @@ for (const slot of [K, {}]) {
   });
 }
 
-test('a slot that is reserved and not used takes no number and delays no other', async () => {
+test('an unused slot takes no sequence number and delays no other message', async () => {
   const { clock, store, add, relayOf, texts } = world();
   const box = outbox(store, { clock });
   await store.transact(async (transaction) => {
@@ -90,7 +87,7 @@ test('a slot that is reserved and not used takes no number and delays no other',
   assert.deepEqual(texts(), ['a']);
 });
 
-test('one id names another call for each sequenceKey, and for none', async () => {
+test('the same call ID is independent for each sequenceKey and for unordered calls', async () => {
   const { add, store } = world();
   for (const slot of [{ sequenceKey: 'a' }, { sequenceKey: 'b' }, {}]) {
     assert.equal((await add('x', { ...slot, id: 'one' })).isRepeat, false);

@@ -1,6 +1,6 @@
 /**
- * Rows that cannot be published now do not keep a pass from the rest, however short the pass is and however many they
- * are; and rows behind a blocked stream are read once, not by each pass.
+ * Rows that cannot be published must not starve other rows, however many there are and however short a relay pass is.
+ * The rows of a blocked stream must be read once, not by every pass.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -15,7 +15,7 @@ const [STUCK, GOOD] = [40, 200];
 
 type Kind = 'rows without order' | 'streams' | 'groups of the inbox';
 
-/** Stuck rows first, whose topic does not answer; then good ones. Passes of a minute, each by a new relay. */
+/** Adds rows whose publishes time out, and then healthy rows. Runs `count` one-minute passes, each with a new relay. */
 async function passes(kind: Kind, count: number) {
   const made = world();
   const { clock, store, publisher, add, texts, relayOf } = made;
@@ -52,14 +52,14 @@ async function passes(kind: Kind, count: number) {
 }
 
 for (const kind of ['rows without order', 'streams', 'groups of the inbox'] as const) {
-  test(`${STUCK} ${kind} whose topic does not answer do not starve ${GOOD} others`, async () => {
+  test(`${STUCK} ${kind} whose publishes time out do not starve ${GOOD} healthy ones`, async () => {
     const { good } = await passes(kind, 4);
     const all = kind === 'groups of the inbox' ? GOOD * 2 : GOOD;
     assert.equal(good, all, `${good} of ${all} are published after four passes`);
   });
 }
 
-/** One stream that fails, and so many rows behind its first. */
+/** Creates a stream with a failing first row and `behind` more rows. */
 async function blocked(how: 'permanent' | 'refused', behind: number) {
   const made = world();
   const { clock, store, failing, box } = made;
@@ -90,7 +90,7 @@ async function blocked(how: 'permanent' | 'refused', behind: number) {
 }
 
 for (const how of ['permanent', 'refused'] as const) {
-  test(`rows behind a stream that is ${how === 'permanent' ? 'blocked' : 'backing off'} are read once, and go when it goes on`, async () => {
+  test(`later rows of a stream that is ${how === 'permanent' ? 'blocked' : 'backing off'} are read once, and are published when it recovers`, async () => {
     const behind = 1_000;
     const { clock, read, relayOf, add, texts, failing, store } = await blocked(how, behind);
     const relay = relayOf();
@@ -102,7 +102,8 @@ for (const how of ['permanent', 'refused'] as const) {
       await relay.sweep({ signal });
     }
     const seen = { pending: read.pending - before.pending, rows: read.rows - before.rows };
-    // Ten minutes: with pauses of up to a minute it is tried about sixteen times, which reads the stream and its first row.
+    // With a backoff of up to a minute, the stream is tried about sixteen times in ten minutes. Each try reads the
+    // stream and its first row.
     const most = how === 'permanent' ? 0 : 20;
     assert.ok(seen.pending <= most && seen.rows <= most, JSON.stringify(seen));
     const swept = await relay.sweep({ signal });
@@ -125,13 +126,13 @@ for (const how of ['permanent', 'refused'] as const) {
   });
 }
 
-test('a blocked stream with more rows than a pass has time for starves no stream of its shard', async () => {
+test('a blocked stream with a large backlog does not starve other streams in its shard', async () => {
   const { clock, add, texts, relayOf, store } = await blocked('permanent', 3_000);
   await clock.advance(1_000);
   // With this many streams, some share the shard of the blocked stream.
   const others = Array.from({ length: 100 }, (_, n) => `other ${n}`);
   for (const other of others) await add(other, { sequenceKey: other });
-  // A store that takes a second for each page: a pass of three seconds sees few of them.
+  // Each page takes a second, so a three-second pass reads only a few pages.
   const { pending } = store;
   Object.assign(store, {
     async pending(...asked: Parameters<typeof pending>) {
@@ -139,14 +140,14 @@ test('a blocked stream with more rows than a pass has time for starves no stream
       return pending(...asked);
     },
   });
-  // A page of 25 rows and two of 400 leave the selection with each pass: 825 of 3,000.
+  // Each pass parks a page of 25 rows and two pages of 400, which is 825 of the 3,000 rows.
   for (let pass = 0; pass < 5; pass += 1) {
     await clock.until(relayOf().sweep({ signal, deadline: clock.monotonic() + 3_000 }));
   }
   assert.deepEqual(texts().toSorted(), others.toSorted());
 });
 
-test('a pass tries each row once, however long it takes, and comes to its end', async () => {
+test('a relay pass tries each failing row once and then ends', async () => {
   const { clock, add, publisher, relayOf } = world({ shards: 1 });
   const tried: string[] = [];
   Object.assign(publisher, {
@@ -161,7 +162,7 @@ test('a pass tries each row once, however long it takes, and comes to its end', 
   assert.deepEqual([isWhole, failed, tried.length, new Set(tried).size], [true, 900, 900, 900]);
 });
 
-test('a group of the inbox ends with the deadline of a pass, and the next pass goes on', async () => {
+test('a relay pass stops within an inbox row group at its deadline, and the next pass continues it', async () => {
   const { clock, store, failing, relayOf, texts } = world();
   const all = Array.from({ length: 9 }, (_, row) => `g.w.${row}`);
   const rows = all.map((id) => {
@@ -176,7 +177,7 @@ test('a group of the inbox ends with the deadline of a pass, and the next pass g
   assert.deepEqual(texts(), all);
 });
 
-test('a pass that is stopped while it claims a row gives the lease back', async () => {
+test('a relay pass that is aborted while it claims a row releases the lease', async () => {
   const { clock, store, add, relayOf, texts } = world();
   await add('a');
   const end = new AbortController();

@@ -1,6 +1,6 @@
 /**
- * Outboxes of programs that are killed: an order and its message are one transaction of the store that a task names. Loads the
- * client that is wanted and not the other, because a process is started for every kill.
+ * The outboxes for kill tests. An order and its message are written in one transaction of the task's store. Only that
+ * store's client is loaded, because every kill needs a process start.
  */
 import type pg from 'pg';
 import type { OutboxStore } from '#shared/outbox/outbox-store.ts';
@@ -14,18 +14,18 @@ export type StoreOfTask =
 
 export type Orders = Readonly<{
   store: OutboxStore<never>;
-  /** Makes the function that commits an order with its message, and answers what may be done after the commit. */
+  /** Returns a function that commits an order with its message and resolves to its `afterCommit` callback. */
   committing(
     relayed: Relay,
   ): (order: string, message: OutgoingMessage, sequenceKey: string) => Promise<() => Promise<void>>;
-  /** What is committed. */
+  /** Returns the IDs of all committed orders. */
   all(): Promise<readonly string[]>;
   close(): Promise<void>;
 }>;
 
 const PROJECT = 'demo-project';
 
-/** `isNew`: makes the tables. */
+/** Creates the tables if `isNew` is true. */
 export function ordersOf(store: StoreOfTask, isNew = false): Promise<Orders> {
   return store.kind === 'firestore' ? inFirestore(store.address) : inPostgres(store.config, isNew);
 }

@@ -1,6 +1,4 @@
-/**
- * The property with events of a trigger, over a number of random schedules, in threads.
- */
+/** Checks the outbox invariants with trigger events over random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import { play, withTrigger } from './play.ts';
 import { schedules } from './schedule.ts';

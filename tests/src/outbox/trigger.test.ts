@@ -1,6 +1,6 @@
 /**
- * The outbox's trigger on the local stack: rows of a writer that died, with the trigger, without it, and with too much of
- * it. No relay runs, and none of the tests sweeps but where it says so.
+ * Tests the outbox trigger on the local stack with rows from a crashed writer. Events are delivered, lost or
+ * duplicated. No relay loop runs, and a test sweeps only explicitly.
  */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
@@ -54,7 +54,7 @@ suite('a trigger on the outbox', () => {
     await new Promise<void>((resolve) => endpoint.listen(0, '127.0.0.1', resolve));
     const url = `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/outbox`;
     stack = await startStack({ services: ['firestore'], triggers: [{ collection: ROWS, url }] });
-    // An event that was not answered comes again when the test says so.
+    // With the clock frozen, an unacknowledged event is redelivered only when a test advances it.
     stack.clock.freeze();
     firestore = clientOf(stack.addresses.firestore);
     const store = firestoreOutbox(firestore, { rows: ROWS, streams: STREAMS });
@@ -68,7 +68,7 @@ suite('a trigger on the outbox', () => {
     endpoint.closeAllConnections();
   });
 
-  /** As a writer that holds the lease of its row, and never comes back to it. */
+  /** Simulates a writer that commits a row, holds its lease and never publishes it. */
   const commitAndDie = async (text: string, sequenceKey?: string): Promise<void> => {
     const box = outbox(firestoreOutbox(firestore, { rows: ROWS, streams: STREAMS }), { relay: relayed });
     await firestore.runTransaction(async (transaction) =>
@@ -80,14 +80,14 @@ suite('a trigger on the outbox', () => {
     return outcomes.splice(0).toSorted();
   };
 
-  test('rows of a process that died after its commit are published, in their order, without a sweep', async () => {
+  test("the trigger publishes a crashed writer's rows in order, without a sweep", async () => {
     const task: DyingTask = { firestore: stack.addresses.firestore, rows: ROWS, streams: STREAMS };
     const writer = fork(new URL('./dying-writer.ts', import.meta.url), [JSON.stringify(task)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
     const [, signal] = await once(writer, 'exit');
     assert.equal(signal, 'SIGKILL');
-    // Of each row one: three of a stream, one without order, and two of an inbox's delivery, which are one group.
+    // One event for each row: three in a stream, one unordered, and a group of two from an inbox delivery.
     const found = await answers(6);
     assert.deepEqual(new Set(found), new Set(['left', 'sent']));
     const all = texts();
@@ -102,7 +102,7 @@ suite('a trigger on the outbox', () => {
     );
   });
 
-  test('a row whose event is lost is published by the sweep, once its writer’s lease has ended', async () => {
+  test('the sweep publishes a row whose event was lost, after its writer’s lease has expired', async () => {
     stack.faults.set({ rules: [{ service: 'firestore', method: 'trigger', action: { type: 'lose' } }] });
     await commitAndDie('a');
     await until(() => stack.faults.log().length === 1);
@@ -113,7 +113,7 @@ suite('a trigger on the outbox', () => {
     assert.deepEqual([texts(), swept.done], [['a'], 1]);
   });
 
-  test('an event that comes twice at once publishes its row once', async () => {
+  test('a duplicated trigger event publishes its row once', async () => {
     stack.faults.set({ rules: [{ service: 'firestore', method: 'trigger', action: { type: 'duplicate' } }] });
     await commitAndDie('a');
     assert.deepEqual(await answers(2), ['left', 'sent']);
@@ -124,7 +124,7 @@ suite('a trigger on the outbox', () => {
     assert.deepEqual(texts(), ['a', 'b']);
   });
 
-  test('an event whose answer was lost comes again, and finds nothing to do', async () => {
+  test('an event that is redelivered after a lost response does not publish its row again', async () => {
     const lost = { service: 'firestore', method: 'trigger', nth: 1, action: { type: 'lose-reply' } };
     stack.faults.set({ rules: [lost] });
     await commitAndDie('a');
@@ -135,7 +135,7 @@ suite('a trigger on the outbox', () => {
     assert.deepEqual(texts(), ['a']);
   });
 
-  test('an event that no topic takes is sent again, and its row is published then', async () => {
+  test('an event whose publish fails is redelivered and then publishes its row', async () => {
     isDown = true;
     await commitAndDie('a');
     assert.deepEqual(await answers(1), ['failed']);

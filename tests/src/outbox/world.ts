@@ -1,5 +1,6 @@
 /**
- * Set-up of the relay's tests: one store in memory on virtual time, and a topic that records and fails on request.
+ * The fixture for relay tests: a memory store in virtual time, and a topic that records publishes and can be made to
+ * fail.
  */
 import { sleep } from '#shared/core/clock.ts';
 import { PermanentError, TransientError } from '#shared/core/errors.ts';
@@ -24,7 +25,7 @@ export function world(options: Partial<MemoryOutboxOptions> = {}) {
   const clock = virtualClock();
   const store: MemoryOutbox = memoryOutbox({ clock, ...options });
   const published: OutgoingMessage[] = [];
-  /** By text: what its next publishes do instead of succeeding. */
+  /** The faults for the next publishes of each message text. */
   const failing = new Map<string, Failing[]>();
   const outstanding = new Map<string, number>();
   let most = 0;

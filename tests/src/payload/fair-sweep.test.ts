@@ -1,4 +1,4 @@
-/** Documents that cannot be removed do not keep the sweep from the rest, however short it is. */
+/** Documents that cannot be deleted must not starve other documents, however short each sweep is. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Firestore, Timestamp } from '@google-cloud/firestore';
@@ -8,10 +8,10 @@ import { boundedCalls } from '#shared/firestore/calls.ts';
 import { payloadSweep } from '#shared/payload/firestore/sweep.ts';
 
 const [STUCK, GOOD] = [40, 60];
-/** How many removals a sweep has time for. */
+/** The number of deletions that one sweep has time for. */
 const REMOVALS = 16;
 
-test(`${STUCK} payloads that cannot be removed do not keep ${GOOD} others, in sweeps that have time for ${REMOVALS}`, async (t) => {
+test(`${STUCK} undeletable payloads do not starve ${GOOD} others in sweeps of ${REMOVALS} deletions`, async (t) => {
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const faults = createFaults();
   const clock = systemClock();
@@ -54,7 +54,7 @@ test(`${STUCK} payloads that cannot be removed do not keep ${GOOD} others, in sw
   const names = (await chunks.get()).docs.map(({ id }) => id);
   assert.deepEqual([removed, names.filter((name) => name.startsWith('good'))], [GOOD, []]);
   assert.equal(names.length, STUCK);
-  // Once the store accepts them, they are removed as well.
+  // The stuck documents are deleted as soon as the store allows it.
   faults.set({ rules: [] });
   for (let round = 0; round < 2; round += 1) {
     [left, end] = [1_000, new AbortController()];

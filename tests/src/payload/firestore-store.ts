@@ -1,6 +1,4 @@
-/**
- * A payload store on a Firestore server, with the requests of its client in sight and failures on request.
- */
+/** A Firestore payload store for tests. It records the client's requests and can inject failures. */
 import { randomUUID } from 'node:crypto';
 import { Firestore, type Settings } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
@@ -11,7 +9,7 @@ import { firestorePayloads } from '#shared/payload/firestore/index.ts';
 import type { PayloadRef } from '#shared/payload/payload-store.ts';
 import { watchSelected } from '../servers/firestore-client.ts';
 
-// The client looks for Google's metadata server even when it talks to an emulator, and warns that there is none.
+// Otherwise the client probes for Google's metadata server, even with an emulator, and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
 type Operations = Readonly<{ reads: number; writes: number; deletes: number }>;
@@ -29,18 +27,21 @@ type Call = (
 export type Opened = PayloadStoreUnderTest &
   Readonly<{
     firestore: Firestore;
-    /** Counts from now on; `operations` starts anew each time it is asked. */
+    /** Starts counting requests. Each call of `operations` resets the counts. */
     watch(): Readonly<{
       operations(): Operations;
       largestCommit(): number;
       largestDocument(): number;
       mostReadsAtOnce(): number;
     }>;
-    /** What the n-th commit from now on (from 1) does instead of answering. */
+    /** Makes the n-th commit from now fail. `n` starts at 1. */
     failCommit(n: number, how: Failure): void;
     /** Holds the n-th commit from now on until it is released. */
     holdCommit(n: number): Readonly<{ reached: Promise<void>; release(): void }>;
-    /** Names of the fields that each query asks for, until it is called: undefined for whole documents. */
+    /**
+     * Records the fields that each query selects, until the returned function is called. `undefined` means whole
+     * documents.
+     */
     watchSelected(): ReturnType<typeof watchSelected>;
     spoil(ref: PayloadRef, how: 'missing' | 'changed' | 'shorter' | 'moved'): Promise<void>;
     rewrite(ref: PayloadRef, kind: 'manifest' | 'chunk', fields: object): Promise<void>;
@@ -60,7 +61,7 @@ export async function opened(address?: string, settings?: Settings): Promise<Ope
   const chunks = firestore.collection(`${collection}-chunks`);
   let offsetMs = 0;
   const now = (): number => Date.now() + offsetMs;
-  // A call is waited for: on a busy machine an answer is late although the store is there.
+  // The call timeout is long, because responses can be late on a busy machine.
   const store = firestorePayloads(firestore, {
     collection,
     callTimeout: '2m',
@@ -128,7 +129,7 @@ function spied(firestore: Firestore): Pick<Opened, 'watch' | 'failCommit' | 'hol
     const [failure, hold] = [failures.get(commits), holds.get(commits)];
     hold?.reach();
     await hold?.released;
-    // INTERNAL: the client does not repeat a commit for it.
+    // Uses the code INTERNAL, for which the client does not retry a commit.
     const lost = Object.assign(new Error('made for a test'), { code: 13 });
     if (failure === 'refused') throw lost;
     const answer = await request.call(firestore, method, body, ...rest);

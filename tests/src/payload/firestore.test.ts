@@ -1,5 +1,6 @@
 /**
- * The contract on Firestore: on the local stack's server, and on the one that TEST_FIRESTORE_EMULATOR_HOST names.
+ * Runs the payload store contract on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if it is
+ * set.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -15,12 +16,12 @@ import { refusal } from '#shared/fixtures/refusal.ts';
 import { followReads } from '../servers/firestore-client.ts';
 
 const LARGE = 10_150_000;
-/** The smallest that takes two commits. */
+/** The smallest payload size that needs two commits. */
 const TWO_COMMITS = 7_200_001;
 const signal = new AbortController().signal;
 const down = { code: 'STORE_UNAVAILABLE' };
 
-/** The local server, with the indexes that docs/reference.md names and no other. */
+/** The local server has only the indexes that docs/reference.md lists. */
 const servers: [string, () => Promise<Opened>][] = [['Firestore of the local stack', () => opened()]];
 const given = process.env['TEST_FIRESTORE_EMULATOR_HOST'];
 if (given !== undefined) servers.push([`Firestore at ${given}`, () => opened(given)]);
@@ -37,7 +38,7 @@ for (const [name, open] of servers) {
     const put = (content: Uint8Array, owner: string = randomUUID()) =>
       subject.store.put(owner, content, subject.now());
 
-    test('the requests of the largest message: under the limits of a document and of a commit, and a repeat is one read', async () => {
+    test("the largest message stays within Firestore's size limits and uses the expected operations", async () => {
       const [owner, content] = [randomUUID(), bytesOf(LARGE)];
       const seen = subject.watch();
       const ref = await put(content, owner);
@@ -58,7 +59,7 @@ for (const [name, open] of servers) {
       assert.equal(seen.operations().deletes, 12);
     });
 
-    test('queries of the sweep ask for times and the name of the payload, and not for bytes', async () => {
+    test("the sweep's queries select only timestamps and payload IDs, not the data", async () => {
       await subject.store.done(await put(bytesOf(1_000)));
       subject.failCommit(2, 'refused');
       await assert.rejects(put(bytesOf(TWO_COMMITS)), down);
@@ -74,12 +75,12 @@ for (const [name, open] of servers) {
       assert.equal(await subject.storedBytes(), 0);
     });
 
-    test('a crash at any commit of a put: a repeat completes it, and no content can be read before', async () => {
+    test('a repeated put completes the payload after a failure at any of its commits', async () => {
       for (const how of ['refused', 'reply lost'] as const) {
         for (const commit of [1, 2]) {
           const [owner, content] = [randomUUID(), bytesOf(TWO_COMMITS)];
           subject.failCommit(commit, how);
-          // The client may repeat a commit by itself; the failure must be one that it does not.
+          // The injected failure must have a code that the client does not retry.
           await assert.rejects(put(content, owner), down, `${how} at commit ${commit}`);
           const ref = await put(content, owner);
           assert.ok(content.equals(await subject.store.get(ref)), `${how} at commit ${commit}`);
@@ -88,7 +89,7 @@ for (const [name, open] of servers) {
       }
     });
 
-    test('a crash at any commit of done: the content can be read, or is marked as done', async () => {
+    test('after a failed done, the payload is either still readable or marked as done', async () => {
       for (const how of ['refused', 'reply lost'] as const) {
         const ref = await put(bytesOf(2_000_000));
         subject.failCommit(1, how);
@@ -112,9 +113,9 @@ for (const [name, open] of servers) {
       assert.equal(await subject.storedBytes(), 0);
     });
 
-    test('a second put that died half way does not remove the chunks of the first', async () => {
+    test("the sweep keeps a payload's chunks after a concurrent put of the same payload failed halfway", async () => {
       const [owner, content] = [randomUUID(), bytesOf(TWO_COMMITS)];
-      // Both find nothing; the second one's first commit comes last, and then it dies.
+      // Neither put finds a manifest. The second put's first commit is applied last, and then that put fails.
       const held = subject.holdCommit(1);
       const second = put(content, owner);
       await held.reached;
@@ -133,7 +134,7 @@ for (const [name, open] of servers) {
       assert.equal(await subject.storedBytes(), 0);
     });
 
-    test('a put while the sweep removes the same: what it stored is there', async () => {
+    test('a payload that is put again while the sweep deletes it stays readable', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_900_000)];
       for (let round = 0; round < 5; round += 1) {
         await subject.store.done(await put(content, owner));
@@ -143,7 +144,7 @@ for (const [name, open] of servers) {
       }
     });
 
-    test('a chunk that is missing, changed or of another payload is reported as damage, and the payload can still be marked as done', async () => {
+    test('a missing or altered chunk fails with PAYLOAD_DAMAGED, and done still succeeds', async () => {
       const kept = await subject.storedBytes();
       for (const change of ['missing', 'changed', 'shorter', 'moved'] as const) {
         const ref = await put(bytesOf(2_000_000));
@@ -157,7 +158,7 @@ for (const [name, open] of servers) {
       assert.equal(await subject.storedBytes(), kept);
     });
 
-    test('documents of a later format wait for a reader that knows them', async () => {
+    test('get fails with UNREADABLE_STATE for documents in a newer format', async () => {
       for (const kind of ['manifest', 'chunk'] as const) {
         const ref = await put(bytesOf(1_000));
         await subject.rewrite(ref, kind, { v: 2 });
@@ -167,7 +168,7 @@ for (const [name, open] of servers) {
       }
     });
 
-    test('an invalid manifest is reported as damage, and a repeat writes it again', async () => {
+    test('an invalid manifest fails with PAYLOAD_DAMAGED, and a repeated put rewrites it', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000)];
       const ref = await put(content, owner);
       for (const fields of [{ bytes: '1000' }, { chunkBytes: 0 }, { digest: null }, { expiresAt: 5 }]) {
@@ -180,7 +181,7 @@ for (const [name, open] of servers) {
   });
 }
 
-test('a server that is down gives STORE_UNAVAILABLE in time', async () => {
+test('every payload call times out with STORE_UNAVAILABLE while the server is down', async () => {
   const port = await freePort();
   const firestore = new Firestore({ projectId: 'demo-project', host: '127.0.0.1', port, ssl: false });
   const reads = followReads(firestore);
@@ -198,7 +199,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time', async () => {
     }
   });
   assert.ok(turns < 5_000);
-  // A client that is closed while it still retries has an unhandled rejection of its own: first it gets its answers.
+  // Closing the client while it still retries causes an unhandled rejection, so let its requests finish first.
   const server = await startFirestore({ port, clock: systemClock() });
   await firestorePayloads(firestore, { callTimeout: '30s' }).done(ref);
   await Promise.allSettled(reads);
@@ -206,7 +207,7 @@ test('a server that is down gives STORE_UNAVAILABLE in time', async () => {
   await server.close();
 });
 
-test('invalid settings are refused by name', async () => {
+test('firestorePayloads rejects an invalid callTimeout and names it in the error', async () => {
   const firestore = new Firestore({ projectId: 'demo-project' });
   assert.throws(() => firestorePayloads(firestore, { callTimeout: '1x' as never }), refusal('callTimeout'));
   await firestore.terminate();

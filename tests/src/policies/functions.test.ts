@@ -52,7 +52,7 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** Publishes without attributes. A string is sent as it is. */
+/** Publishes a message without attributes. A string body is sent unchanged. */
 const publish = (topic: string, body: object | string): Promise<string> =>
   pubsub
     .topic(topic)
@@ -91,7 +91,7 @@ async function post(path: string, body: object = {}): Promise<{ id: string }> {
 /** Counts the unacknowledged messages of all subscriptions. */
 const backlog = (): number => (stack.state().pubsub as { backlog: number }).backlog;
 
-test('a publisher without attributes gets deduplication, delay and order', async (t) => {
+test('selectors give messages without attributes deduplication, delay and ordering', async (t) => {
   const booked = await watch(t, 'booked');
   // The first three IDs round to the same double. Joined with "/", the two keys would be equal.
   const entry = (id: string, key: string, number: number, wait: string): string =>
@@ -117,7 +117,7 @@ test('a publisher without attributes gets deduplication, delay and order', async
   );
 });
 
-test('an unusable body is a dead letter that names the selector, and a repeated ID is dropped', async (t) => {
+test('a body that a selector cannot read is dead-lettered, and a repeated ID is dropped', async (t) => {
   const [unique, letters] = [await watch(t, 'unique'), await watch(t, 'orders-dead-letters')];
   const problems = new Map([
     ['not JSON', /is not JSON/],
@@ -138,7 +138,7 @@ test('an unusable body is a dead letter that names the selector, and a repeated 
   }
 });
 
-test('a burst is debounced, and a key that is never quiet is delivered at maxWait', async (t) => {
+test('a burst is debounced, and a key with continuous edits is delivered at maxWait', async (t) => {
   const settled = await watch(t, 'settled');
   for (const edit of [1, 2, 3]) await publish('edits', { id: 'quiet', edit });
   // Edits at 0, 40, 80, 120 and 160 s. Without maxWait, the last would be due at 220 s.
@@ -213,7 +213,7 @@ test('1,000 shuffled updates to 20 documents end with the newest versions, despi
     await Promise.all(part.map((update) => publish('changes', update)));
     await arrived(states, count + 1);
     await stack.functions.kill('newest');
-    // The leases of the dead process end. A delivery would otherwise wait for them in real time.
+    // Expires the dead process's leases. A delivery would otherwise wait for them in real time.
     await stack.clock.advance(35_000);
     assert.ok(backlog() > unrelated, 'the function was killed with work left');
     await stack.functions.start('newest');

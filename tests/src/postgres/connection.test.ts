@@ -1,4 +1,6 @@
-/** What all stores in Postgres share, on a pool as the documentation makes it: without a listener of its own. */
+/**
+ * Tests the connection code that all Postgres stores share. As in the documentation, the pool has no error listener.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
@@ -20,7 +22,7 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 const [binaries] = postgresBinaries();
 const LIMIT_MS = 120_000;
 
-test('the process survives a server that greets a connection and ends it in one packet', async (t) => {
+test('the process survives a server that accepts and terminates a connection in one packet', async (t) => {
   // https://www.postgresql.org/docs/current/protocol-message-formats.html: AuthenticationOk, ReadyForQuery, ErrorResponse.
   const packet = [
     ['R', '\0\0\0\0'],
@@ -79,7 +81,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     assert.deepEqual(await query('a test', 'select 1 as one'), [{ one: 1 }]);
   });
 
-  test('the kept connection is opened again after a login that was denied', async (t) => {
+  test('the reserved connection is reopened after a denied login', async (t) => {
     await admin.query('create role rotated nologin');
     const pool = new Pool({ ...server.config, user: 'rotated' });
     const clock = virtualClock();
@@ -109,7 +111,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     assert.equal(takenWhileBusy, 1);
   });
 
-  test('what a job commits inside its transaction is rolled back with it', async () => {
+  test("a COMMIT statement in a job's handler does not prevent the rollback of its writes", async () => {
     await Promise.all([migrate(admin), admin.query('create table effect (n int)')]);
     const begun = await postgresJobs(admin, { callTimeout: '2m' }).begin({ id: '0', token: '1' });
     for (const text of ['begin', 'insert into effect values (1)', 'commit']) await begun.tx.query(text);
@@ -117,7 +119,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     assert.equal((await admin.query('select from effect')).rowCount, 0);
   });
 
-  test('a statement that is too slow counts as an attempt', async () => {
+  test('a statement timeout counts as an attempt', async () => {
     const slow = inTransaction(admin, async (tx) => {
       await tx.query('set local statement_timeout = 1');
       await tx.query('select pg_sleep(60)');
@@ -125,7 +127,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     await assert.rejects(slow, countsAsAttempt);
   });
 
-  test('a call behind a statement that a handler left running ends at its limit', async () => {
+  test("a call that is queued behind a handler's hung statement fails at its own timeout", async () => {
     const clock = virtualClock();
     const { ownWithin, query } = await connectionsOf(admin, clock, LIMIT_MS).take();
     const left = assert.rejects(ownWithin(2 * LIMIT_MS).query('select pg_sleep(600)'));
@@ -133,7 +135,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     await left;
   });
 
-  test('a schema may have capitals in its name', async () => {
+  test('a schema name may contain capital letters', async () => {
     await migrateOutbox(admin, { schema: 'MyOutbox' });
     const store = postgresOutbox(admin, { projectId: 'shop', schema: 'MyOutbox', callTimeout: '2m' });
     assert.equal(await store.tidy(), 0);

@@ -69,7 +69,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     }
   }
 
-  test('a connection goes silent before or after each statement in turn', async (t) => {
+  test('work completes and leaves no backend if a connection goes silent at any statement', async (t) => {
     const statements = await runSilencing(0, 'request');
     assert.ok(statements >= 25, `${statements} statements`);
     t.diagnostic(`${statements} statements`);
@@ -134,7 +134,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     });
   }
 
-  test('an idle backend that a pooler has taken back from an abandoned client is left alone', async () => {
+  test('an idle backend is not terminated after a pooler has reclaimed it from an abandoned client', async () => {
     const pooled = await admin.connect();
     // Behind a pooler, the client's process ID is not the backend's.
     const abandoned = { processID: 1 };
@@ -149,7 +149,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     }
   });
 
-  test('connections that are accepted but never answered give up their pool slots', async (t) => {
+  test('a connection whose server never responds releases its pool slot', async (t) => {
     let [isSilent, silenced] = [true, 0];
     const proxy = await startSilentProxy(server.port, () =>
       isSilent ? ((silenced += 1), 'request') : undefined,

@@ -1,4 +1,7 @@
-/** The stores in databases as people run them: IAM accounts, sockets, publications, other encodings and custom type parsers. */
+/**
+ * Tests the stores in production-like databases: IAM accounts, sockets, publications, other encodings and custom type
+ * parsers.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +28,7 @@ const [binaries] = postgresBinaries();
 const CLI = fileURLToPath(new URL('../../../shared/src/cli.ts', import.meta.url));
 const MESSAGE = { topic: 't', data: Buffer.from('x'), attributes: {} };
 
-test('identifiers may be IAM accounts, and never contain SQL syntax or exceed 63 bytes', () => {
+test('checkIdentifier accepts IAM account names and rejects SQL syntax and names over 63 bytes', () => {
   for (const name of ['worker-run@shop.iam', '123-compute@developer', 'müller', 'a'.repeat(63)]) {
     checkIdentifier('grants', name);
   }
@@ -34,7 +37,7 @@ test('identifiers may be IAM accounts, and never contain SQL syntax or exceed 63
   }
 });
 
-test('storable text is never cut inside a character', () => {
+test('storableText never truncates inside a character', () => {
   assert.equal(storableText('a🙂', 'UTF8', 2), 'a');
   assert.equal(storableText('\0🙂\ud83d', 'UTF8'), '\\u{0}🙂\\u{d83d}');
 });
@@ -58,7 +61,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
   const count = async (from: string): Promise<number> =>
     (await admin.query(`select from ${from}`)).rows.length;
 
-  test('an IAM account runs every store under a publication of all tables, with custom type parsers', async (t) => {
+  test('every store works with an IAM account, a publication of all tables and custom type parsers', async (t) => {
     const user = '123-worker@shop.iam';
     await admin.query(`create role "${user}" login; create publication capture for all tables`);
     await migrateAll(admin, 'my-shop', [user]);
@@ -100,7 +103,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
     }
   });
 
-  test('a LATIN1 database keeps saga data exactly, escapes error text and rejects keys that it cannot store', async (t) => {
+  test('a LATIN1 database preserves saga data, escapes error text and rejects unstorable keys', async (t) => {
     await admin.query(`create database latin encoding 'LATIN1' template template0`);
     const pool = poolOf({ ...server.config, database: 'latin' });
     t.after(() => pool.end());
@@ -137,7 +140,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
     );
   });
 
-  test('a store accepts its oldest, current and next version, and notices a migration', async () => {
+  test('a store accepts its oldest, current and next schema version, and detects a migration', async () => {
     await admin.query('create table version as select 4 as v');
     const clock = virtualClock();
     const open = () =>

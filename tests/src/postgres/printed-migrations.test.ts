@@ -44,7 +44,7 @@ test('printed SQL creates and upgrades the same schemas as migrate', {
   const stateOf = (database: string): string =>
     execFileSync('pg_dump', ['--column-inserts', urlOf(database)], { encoding: 'utf8' })
       .replaceAll(/^\\(?:un)?restrict .*$/gm, '')
-      // Two values come from the clock.
+      // Removes two values that depend on the current time.
       .replaceAll(/(setval\(.+inbox_revision'), \d{16}/g, '$1')
       .replaceAll(/(_version \(v, at\) VALUES \(\d+), '[^']+'/g, '$1');
   psql('postgres', 'create role "app@shop.iam"');
@@ -54,31 +54,34 @@ test('printed SQL creates and upgrades the same schemas as migrate', {
     ['empty', ''],
     ['released', readFileSync(RELEASED, 'utf8')],
   ] as const) {
-    await t.test(`from the ${name} database`, async () => {
-      const [migrated, printed] = [`${name}_migrated`, `${name}_printed`];
-      for (const database of [migrated, printed]) {
-        psql('postgres', `create database ${database}`);
-        psql(database, before);
-      }
-      for (const line of LINES) await cli([...line, '--url', urlOf(migrated)]);
-      const expected = stateOf(migrated);
-      assert.match(expected, /INSERT INTO outbox.outbox_version \(v, at\) VALUES \(3\)/);
-      assert.match(script, /stops processes of release ac5f078a/);
-      psql(printed, script);
-      assert.equal(stateOf(printed), expected);
-      psql(printed, script, '--single-transaction');
-      assert.equal(stateOf(printed), expected, 'a second run changes nothing');
-    });
+    await t.test(
+      `the printed SQL and migrate produce the same schema from the ${name} database`,
+      async () => {
+        const [migrated, printed] = [`${name}_migrated`, `${name}_printed`];
+        for (const database of [migrated, printed]) {
+          psql('postgres', `create database ${database}`);
+          psql(database, before);
+        }
+        for (const line of LINES) await cli([...line, '--url', urlOf(migrated)]);
+        const expected = stateOf(migrated);
+        assert.match(expected, /INSERT INTO outbox.outbox_version \(v, at\) VALUES \(3\)/);
+        assert.match(script, /stops processes of release ac5f078a/);
+        psql(printed, script);
+        assert.equal(stateOf(printed), expected);
+        psql(printed, script, '--single-transaction');
+        assert.equal(stateOf(printed), expected, 'a second run changes nothing');
+      },
+    );
   }
 
-  await t.test('a script that fails leaves nothing behind', async () => {
+  await t.test('a printed script that fails creates no schema', async () => {
     const failing = await cli(['outbox', 'migrate', '--print', '--grant', 'nobody']);
     assert.throws(() => psql('postgres', failing), /role "nobody" does not exist/);
     assert.equal(psql('postgres', `select count(*) from pg_namespace where nspname = 'outbox'`), '0\n');
   });
 });
 
-test('printed SQL has no question mark, which Knex would take for a placeholder', async () => {
+test('printed SQL has no question mark, which Knex would treat as a placeholder', async () => {
   for (const line of LINES) assert.doesNotMatch(await cli([...line, '--print']), /\?/);
 });
 

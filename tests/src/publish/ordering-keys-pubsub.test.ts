@@ -1,6 +1,6 @@
 /**
- * Native ordering keys over Google's client and a socket, against a server whose publishes fail: messages that a
- * key's publishers publish until they are confirmed arrive in order, and other keys do not wait.
+ * Tests native ordering keys with Google's client, against a local server whose publishes fail. If publishers retry
+ * until each message is confirmed, a key's messages arrive in order and other keys do not wait.
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
@@ -44,7 +44,7 @@ async function setUp(
       attributes: {},
       orderingKey: key,
     });
-  /** Publishes until it is confirmed, again at once after each failure. */
+  /** Retries a publish immediately until it is confirmed. */
   const insist = async (key: string, number: number): Promise<void> => {
     for (let attempt = 0; attempt < 20; attempt += 1) {
       const isOut = await send(key, number).then(
@@ -55,7 +55,7 @@ async function setUp(
     }
     throw new Error(`${key} ${number} was never taken`);
   };
-  /** What the subscription has of each key, in its order. */
+  /** Pulls all messages and returns each key's numbers in delivery order. */
   const received = async (): Promise<Map<string, number[]>> => {
     const subscription = 'projects/test-project/subscriptions/sub-1';
     const byKey = new Map<string, number[]>();
@@ -86,8 +86,8 @@ async function setUp(
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
-test('publishes that fail, or whose replies are lost, change the order of no key', async (t) => {
-  // Codes that Google's client does not retry: the caller gets each of them.
+test('failed publishes and lost replies do not change the order within a key', async (t) => {
+  // Google's client does not retry these codes, so the caller sees each error.
   const { insist, received, faults } = await setUp(
     t,
     [
@@ -116,8 +116,9 @@ test('publishes that fail, or whose replies are lost, change the order of no key
   assert.ok(copies >= 1, 'a lost reply makes copies, which have the order of their first ones');
 });
 
-test('a key whose publish hangs delays no other key; publishes behind it are rejected with it, and the key goes on', async (t) => {
-  // Where this process is kept from work for a whole timeout, the other publishes time out too: then it begins again.
+test('a hung publish fails the later publishes of its key but does not delay other keys', async (t) => {
+  // Repeats the test if this process was starved of CPU for a whole timeout, because the other publishes then time out
+  // too.
   for (let isTimely = false, left = 20; !isTimely; left -= 1) {
     assert.ok(left > 0, 'other keys are free within the timeout in one of twenty tries');
     const { send, insist, received } = await setUp(t, [{ nth: [1], action: { type: 'delay', ms: 3_000 } }], {

@@ -21,7 +21,7 @@ const { PublishRequest, PublishResponse } = protos.google.pubsub.v1;
 type Request = protos.google.pubsub.v1.PublishRequest;
 type Handle = handleUnaryCall<Request, string[]>;
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Otherwise the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const BIN = Buffer.from('AP/+gMMo', 'base64');
@@ -62,7 +62,7 @@ async function v1Subscriber(client: PubSub): Promise<v1.SubscriberClient> {
   return new pubsub.v1.SubscriberClient(config as ConstructorParameters<typeof v1.SubscriberClient>[0]);
 }
 
-/** A server that answers as the test says. */
+/** Starts a fake Publisher server that responds with `handle`. */
 async function fake(t: TestContext, handle: Handle, options: PubsubPublisherOptions = {}) {
   const requests: Request[] = [];
   const server = new Server();
@@ -120,7 +120,7 @@ test('B25: bytes, attributes and ordering key arrive as they were sent', async (
   assert.equal(received.orderingKey, 'k1');
 });
 
-test('B02: a message of attributes alone goes without data', async (t) => {
+test('B02: a message with attributes and no data is published', async (t) => {
   const { publisher, pull } = await setUp(t);
   await publisher.publish(out('', { type: 'ping' }, ''));
   const [received] = await pull();
@@ -129,19 +129,19 @@ test('B02: a message of attributes alone goes without data', async (t) => {
   assert.equal(received?.orderingKey, '');
 });
 
-test('a topic may be named in full', async (t) => {
+test('publish accepts a full topic resource name', async (t) => {
   const { publisher, pull } = await setUp(t);
   await publisher.publish({ ...out('a'), topic: 'projects/test-project/topics/topic-1' });
   assert.equal((await pull()).length, 1);
 });
 
-test('a topic that does not exist is tried again: an operator may make it anew', async (t) => {
+test('publishing to a missing topic fails with the transient error TOPIC_NOT_FOUND', async (t) => {
   const { publisher } = await setUp(t);
   const refused = publisher.publish({ ...out('a'), topic: 'topic-2' });
   await assert.rejects(refused, { name: 'TransientError', code: 'TOPIC_NOT_FOUND' });
 });
 
-test('messages of one ordering key arrive in order, however many there are', async (t) => {
+test('250 concurrent messages with one ordering key arrive in order', async (t) => {
   const { publisher, pull } = await setUp(t);
   await Promise.all(
     Array.from({ length: 250 }, (_, index) => publisher.publish(out(String(index), {}, 'k1'))),
@@ -153,7 +153,7 @@ test('messages of one ordering key arrive in order, however many there are', asy
   );
 });
 
-test('B27: a message over a limit is refused before it leaves', async (t) => {
+test('B27: an oversized, empty or invalid message is rejected without a request', async (t) => {
   const { publisher, requests } = await fake(t, confirm, { maxBytes: 100 });
   await assert.rejects(publisher.publish(out('x'.repeat(101))), { code: 'LIMIT_EXCEEDED' });
   await assert.rejects(publisher.publish(out('x', { goog: 'x' })), { code: 'RESERVED_ATTRIBUTE' });
@@ -161,7 +161,7 @@ test('B27: a message over a limit is refused before it leaves', async (t) => {
   assert.equal(requests.length, 0);
 });
 
-test('what is published together goes in one request; one alone does not wait', async (t) => {
+test('concurrent publishes share one request, and a single publish is sent without delay', async (t) => {
   const { publisher, requests } = await fake(t, confirm);
   await publisher.publish(out('warm'));
   assert.ok((await turnsDuring(() => publisher.publish(out('alone')))) < 500);
@@ -172,7 +172,7 @@ test('what is published together goes in one request; one alone does not wait', 
   assert.deepEqual(requests.map(texts), ['warm', 'alone', 'a b']);
 });
 
-test('B10: the caller’s objects are neither written to nor read later', async (t) => {
+test('B10: publish copies the message, so later changes by the caller have no effect', async (t) => {
   const { publisher, requests } = await fake(t, confirm);
   const attributes: Record<string, string> = { a: 'b' };
   const data = Buffer.from('x');
@@ -186,7 +186,7 @@ test('B10: the caller’s objects are neither written to nor read later', async 
   assert.deepEqual({ ...requests[0]?.messages[0]?.attributes }, { a: 'b' });
 });
 
-test('B10: a short outage is retried', async (t) => {
+test('B10: a publish is retried during a short outage', async (t) => {
   let calls = 0;
   const { publisher, requests } = await fake(t, (call, answer) =>
     (calls += 1) < 3 ? failWith(14)(call, answer) : confirm(call, answer),
@@ -195,7 +195,7 @@ test('B10: a short outage is retried', async (t) => {
   assert.deepEqual(requests.map(texts), ['a', 'a', 'a']);
 });
 
-test('a message is not refused for the fault of another', async (t) => {
+test('an invalid message does not fail the other messages in its batch', async (t) => {
   const { publisher } = await fake(t, (call, answer) =>
     texts(call.request).includes('bad') ? failWith(3)(call, answer) : confirm(call, answer),
   );
@@ -210,7 +210,7 @@ test('a message is not refused for the fault of another', async (t) => {
   }
 });
 
-test('an ordering key that failed takes messages again', async (t) => {
+test('an ordering key accepts new messages after a failed publish', async (t) => {
   let isDown = true;
   const { publisher } = await fake(t, (call, answer) =>
     isDown ? failWith(7)(call, answer) : confirm(call, answer),
@@ -224,7 +224,7 @@ test('an ordering key that failed takes messages again', async (t) => {
   assert.equal(await publisher.publish(out('3', {}, 'k1')), 'id-0');
 });
 
-test('a server that is down or silent gives a transient error in time, not a hang', async (t) => {
+test('publish times out with a transient error if the server is down or does not respond', async (t) => {
   const closed = new PubSub({ apiEndpoint: '127.0.0.1:9', projectId: 'test-project' });
   const down = pubsubPublisher(closed, { publishTimeout: '300ms' });
   t.after(() => closed.close());
@@ -260,7 +260,7 @@ test('close leaves the caller’s client open', async (t) => {
   await again.close();
 });
 
-test('each status code has one meaning', () => {
+test('publishError maps each gRPC status code to a permanent or transient error', () => {
   const kinds = Array.from({ length: 17 }, (_, code) => {
     const { name, code: word } = publishError(Object.assign(new Error('x'), { code }), 't');
     return `${code} ${name} ${word}`;
@@ -283,7 +283,7 @@ test('each status code has one meaning', () => {
   }
 });
 
-test('options are checked when the publisher is made', async (t) => {
+test('pubsubPublisher rejects invalid options', async (t) => {
   const client = new PubSub({ apiEndpoint: '127.0.0.1:9', projectId: 'test-project' });
   t.after(() => client.close());
   for (const options of [
@@ -301,7 +301,7 @@ test('options are checked when the publisher is made', async (t) => {
   }
 });
 
-test('a client finds an emulator by its IPv6 address, which Google’s own takes apart at the first colon', async (t) => {
+test('pubsubClient connects to an emulator at an IPv6 address', async (t) => {
   const server = await startPubsub({ clock: systemClock() });
   const [host = '', port = ''] = server.address.split(':');
   const relay = createServer((socket) => {
@@ -331,7 +331,7 @@ test('a client finds an emulator by its IPv6 address, which Google’s own takes
   assert.match(await publisher.publish(out('six')), /^\d+$/);
 });
 
-test('an emulator that is no host:port is refused when the client is made', () => {
+test('pubsubClient rejects an emulatorHost that is not host:port', () => {
   for (const emulatorHost of ['h', '::1:1', '[::1]', 'h:0', 'h:99999', 'http://h:1']) {
     assert.throws(() => pubsubClient({ projectId: 'p', emulatorHost }), refusal('emulatorHost'));
   }

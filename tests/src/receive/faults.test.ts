@@ -1,4 +1,4 @@
-/** Faults that are not the message's are logged and counted under their own name, and never count as an attempt. */
+/** Faults that the message did not cause are logged and counted by kind, and never count as an attempt. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
@@ -62,7 +62,7 @@ for (const [error, level, event, fault] of [
   });
 }
 
-test('a task whose topic is missing is answered 409 and logged as the deployment’s fault', async () => {
+test('a task whose topic is missing gets status 409 and is logged as a deployment fault', async () => {
   const clock = virtualClock(Date.UTC(2030, 0, 1));
   const { lines, log } = logOf();
   const topic = 'projects/p/topics/out';

@@ -15,13 +15,16 @@ import { growingPauses } from '#shared/receive/pauses.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Otherwise the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const nothing = (async () => undefined) as unknown as Handler;
 const failing: Handler = async () => retry(new Error('no'));
 
-/** A subscription on virtual time that delivers what is given back at once, as one without a retry policy does. */
+/**
+ * Starts a receiver on a fake subscription in virtual time. Nacked messages are redelivered immediately, as they are
+ * without a retry policy.
+ */
 function startReceiver(handler: Handler, options: Partial<ReceiveOptions> = {}) {
   const clock = virtualClock();
   const events = new EventEmitter();
@@ -60,7 +63,7 @@ function startReceiver(handler: Handler, options: Partial<ReceiveOptions> = {}) 
     { consumer: 'c', clock, log: jsonLog((line) => lines.push(line)), drainOnSigterm: false, ...options },
   );
   const began = clock.monotonic();
-  /** Moves the time in small steps, so that a redelivery begins when it came. */
+  /** Advances time in small steps, so that each redelivery starts close to its arrival. */
   const run = async (milliseconds: number): Promise<void> => {
     for (let at = 0; at < milliseconds; at += 10) {
       await clock.advance(10);
@@ -77,7 +80,7 @@ function startReceiver(handler: Handler, options: Partial<ReceiveOptions> = {}) 
 const timesOf = (runs: readonly { id: string; at: number }[], id: string): readonly number[] =>
   runs.filter((one) => one.id === id).map(({ at }) => at);
 
-test('a message that fails comes back after growing pauses, up to the longest', async () => {
+test('a failing message is retried with exponential backoff up to retry.max', async () => {
   const { send, runs, run, close } = startReceiver(failing, { retry: { max: '1s' } });
   send('a');
   await run(6_000);
@@ -90,7 +93,7 @@ test('a message that fails comes back after growing pauses, up to the longest', 
   await close();
 });
 
-test('ten messages that fail fast are not a hot loop, and do not keep others from running', async () => {
+test('ten messages that fail immediately cause no hot loop and do not block other messages', async () => {
   const handler: Handler = async ({ id }) => (id.startsWith('bad') ? retry(new Error('no')) : ack());
   const { send, runs, run, close, answers } = startReceiver(handler, { concurrency: 1, maxWaiting: 10 });
   for (let n = 0; n < 10; n += 1) send(`bad-${n}`);
@@ -102,7 +105,7 @@ test('ten messages that fail fast are not a hot loop, and do not keep others fro
   await close();
 });
 
-test('the pause of a message is its own, and is forgotten when it succeeds', async () => {
+test('each message has its own backoff, which resets when the message succeeds', async () => {
   let isBad = true;
   const { send, runs, run, close } = startReceiver(async ({ id }) =>
     id === 'a' && isBad ? retry(new Error('no')) : ack(),
@@ -122,7 +125,7 @@ test('the pause of a message is its own, and is forgotten when it succeeds', asy
   await close();
 });
 
-test('a pause is at least as long as the handler asked for, and ends before the client stops extending the lease', async () => {
+test("the backoff honors the handler's requested delay, capped at maxExtension", async () => {
   const asked: readonly [Handler, number][] = [
     [async () => retry(new Error('no'), '3s'), 3_000],
     [async () => Promise.reject(new TransientError('X', 'x', { retryAfterMs: 2_000 })), 2_000],
@@ -140,7 +143,7 @@ test('a pause is at least as long as the handler asked for, and ends before the 
   }
 });
 
-test('closing gives paused messages back at once, and waits for nothing else', async () => {
+test('close immediately nacks the messages that are backing off', async () => {
   const { send, answers, run, close, clock, runs } = startReceiver(failing, { retry: { min: '30s' } });
   for (const id of ['a', 'b', 'c']) send(id);
   await run(100);
@@ -152,7 +155,7 @@ test('closing gives paused messages back at once, and waits for nothing else', a
   assert.equal(clock.pending(), 0, 'a timer was left');
 });
 
-test('no more messages pause than there are places: beyond them each occupies its handler', async () => {
+test('messages that back off beyond maxWaiting occupy handler slots', async () => {
   const { send, runs, run, close, flow } = startReceiver(failing, {
     concurrency: 2,
     maxWaiting: 1,
@@ -170,7 +173,7 @@ test('no more messages pause than there are places: beyond them each occupies it
 
 const rateLimited: Handler = async ({ id }) => (id === 'healthy' ? ack() : retry(new Error('429'), '20s'));
 
-test('long requested delays leave the slots to other messages, and no handler runs early', async () => {
+test('long requested delays do not block other messages, and no handler runs early', async () => {
   const { send, runs, run, close, lines, answers } = startReceiver(rateLimited, {
     concurrency: 2,
     maxWaiting: 1,
@@ -212,7 +215,7 @@ test('a prefetched message starts only while its lease can outlast its handler',
   await close();
 });
 
-test('a handler that answers nothing stops its receiver after a few of one message, in one clear line', async () => {
+test('the receiver stops and logs one error if a handler repeatedly returns no outcome', async () => {
   const { send, runs, run, close, lines, answers } = startReceiver(nothing);
   send('a');
   send('b');
@@ -228,7 +231,7 @@ test('a handler that answers nothing stops its receiver after a few of one messa
   await close();
 });
 
-test('where there are dead letters, the message is one, and the receiver goes on', async () => {
+test('with dead-lettering, a message without an outcome is dead-lettered and the receiver continues', async () => {
   const publisher = memoryPublisher();
   const handler = compose((async ({ id }) => (id === 'a' ? undefined : ack())) as Handler, [
     deadLettering(publisher, 'dead'),
@@ -247,7 +250,7 @@ test('where there are dead letters, the message is one, and the receiver goes on
   await close();
 });
 
-test('an outcome in between shows that the handler can answer: the receiver is not stopped', async () => {
+test('the receiver keeps running if the handler only sometimes returns no outcome', async () => {
   let count = 0;
   const mixed = (async () => ((count += 1) % 2 === 0 ? retry(new Error('no')) : undefined)) as Handler;
   const { send, run, close, lines, runs } = startReceiver(mixed, { retry: { max: '200ms' } });
@@ -258,7 +261,7 @@ test('an outcome in between shows that the handler can answer: the receiver is n
   await close();
 });
 
-test('the memory of failures is bounded', () => {
+test('the backoff tracks a bounded number of failed messages', () => {
   const pauses = growingPauses({ min: '1s', max: '8s' }, 3_600_000);
   const failed = (id: string): number =>
     pauses.failed(id, { kind: 'retry', error: new Error('no') }, 3_600_000);
@@ -272,7 +275,7 @@ test('the memory of failures is bounded', () => {
   assert.ok(lost.kind === 'deadLetter' && pauses.failed('dead', lost, 500) === 500);
 });
 
-test('options of the pauses are checked', () => {
+test('receive rejects invalid retry and maxWaiting options', () => {
   const wrong: readonly [Partial<ReceiveOptions>, RegExp][] = [
     [{ retry: { min: '0s' } }, /^retry.min is "0s"\. Expected: at least 1ms/],
     [{ retry: { min: '10s', max: '9s' } }, /^retry.min is "10s"\. Expected: at most retry.max \("9s"\)/],
@@ -307,7 +310,7 @@ for (const [kind, options] of Object.entries({
   'exactly-once': { enableExactlyOnceDelivery: true },
   ordered: { enableMessageOrdering: true },
 })) {
-  test(`over Google’s client, ${kind}: what fails pauses, succeeds later, and is acknowledged once`, async (t) => {
+  test(`with Google’s client (${kind}), a failing message backs off, succeeds and is acked`, async (t) => {
     const { server, client, subscription } = await served(t, options);
     const topic = client.topic('topic-1', { messageOrdering: true });
     const runs = new Map<string, number>();
@@ -325,13 +328,13 @@ for (const [kind, options] of Object.entries({
     for (let n = 0; n < 3; n += 1) await topic.publishMessage({ data: Buffer.from(String(n)), ...keyed });
     await until(() => runs.size === 3 && server.stats().outstanding + server.stats().backlog === 0);
     assert.ok(performance.now() - began >= 700, 'three pauses of 100, 200 and 400 ms');
-    // An ordered message comes again when one before it is given back.
+    // An ordered message is also redelivered when an earlier message is nacked.
     if (kind !== 'ordered') assert.deepEqual([...runs.values()], [4, 4, 4]);
     await receiver.close();
   });
 }
 
-test('over Google’s client ten messages that always fail run some fifty times in two seconds', async (t) => {
+test('with Google’s client, ten failing messages run at most 80 times in two seconds', async (t) => {
   const { topic, subscription, server } = await served(t, {});
   let runs = 0;
   const receiver = receive(

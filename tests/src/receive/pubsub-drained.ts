@@ -1,6 +1,7 @@
 /**
- * A process that pulls until it is told to end: one handler at a time, which reports to its parent when it begins and
- * ends, and ends when its parent says so. Started by pubsub-process.test.ts; it ends with its parent.
+ * A process that pulls messages, one at a time, until it is terminated. Its handler reports its start and end to the
+ * parent, and finishes when the parent sends a message. pubsub-process.test.ts starts the process, and it exits with
+ * its parent.
  */
 import { once } from 'node:events';
 import { PubSub } from '@google-cloud/pubsub';

@@ -9,7 +9,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { drainOnSigterm } from '#shared/async/drain-on-sigterm.ts';
 import { receive } from '#shared/receive/pubsub.ts';
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Otherwise the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 async function setUp(t: TestContext) {
@@ -25,7 +25,7 @@ async function setUp(t: TestContext) {
   return { server, publish, subscription };
 }
 
-/** A process that is killed after the test if it has not ended. */
+/** Starts a receiver process, which is killed after the test if it is still running. */
 function start(t: TestContext, address: string, ...args: string[]) {
   const child = fork(new URL('./pubsub-drained.ts', import.meta.url), [address, 'sub-1', ...args]);
   const heard: string[] = [];
@@ -35,7 +35,7 @@ function start(t: TestContext, address: string, ...args: string[]) {
   return { child, heard, exited };
 }
 
-test('on SIGTERM a process takes no more, finishes and acks what runs, and ends by the signal', async (t) => {
+test('on SIGTERM, a receiver acks its running message, nacks waiting messages and exits by the signal', async (t) => {
   const { server, publish } = await setUp(t);
   const { child, heard, exited } = start(t, server.address);
   await publish('a');
@@ -53,7 +53,7 @@ test('on SIGTERM a process takes no more, finishes and acks what runs, and ends 
   assert.equal(server.stats().backlog, 1, 'a is acked, b is given back');
 });
 
-test('a process that listens to SIGTERM itself is drained, and ends as it decides', async (t) => {
+test('a process with its own SIGTERM listener is drained and controls its own exit', async (t) => {
   const { server, publish } = await setUp(t);
   const { child, heard, exited } = start(t, server.address, 'own listener');
   await publish('a');
@@ -67,7 +67,7 @@ test('a process that listens to SIGTERM itself is drained, and ends as it decide
   assert.deepEqual(heard, ['begin a', 'told', 'end a']);
 });
 
-test('any number of receivers share one listener, which goes when the last is closed', () => {
+test('all receivers share one SIGTERM listener, which is removed when the last one closes', () => {
   const before = process.listenerCount('SIGTERM');
   const forget = Array.from({ length: 20 }, () => drainOnSigterm(async () => {}));
   assert.equal(process.listenerCount('SIGTERM'), before + 1);
@@ -75,10 +75,10 @@ test('any number of receivers share one listener, which goes when the last is cl
   assert.equal(process.listenerCount('SIGTERM'), before);
 });
 
-test('B53: a handler longer than the ack deadline keeps its message, and one that runs beyond its time does not', async (t) => {
+test("B53: a slow handler's message is not redelivered at the ack deadline, only at handlerTimeout", async (t) => {
   const { server, publish, subscription } = await setUp(t);
   let began = 0;
-  /** How many had begun by then, in the time of the second handler itself. */
+  /** The number of handlers that had started twelve seconds after the second handler began. */
   const afterTwelveSeconds = Promise.withResolvers<number>();
   const receiver = receive(
     subscription,
@@ -86,7 +86,7 @@ test('B53: a handler longer than the ack deadline keeps its message, and one tha
       began += 1;
       const mine = began;
       if (mine === 1) await pause(12_500);
-      // The second message takes longer than it may, once.
+      // The second message exceeds its handler timeout once.
       if (mine === 2) {
         setTimeout(() => afterTwelveSeconds.resolve(began), 12_000);
         await new Promise(() => {});

@@ -8,7 +8,7 @@ import { subscriptionWindows } from '#shared/receive/pubsub.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** A server waits for its connections, so the client goes first. */
+/** The client is closed first, because the server waits for open connections. */
 function connect(t: TestContext, address: string, closeServer: () => unknown): PubSub {
   const client = new PubSub({ projectId: 'p', apiEndpoint: address, emulatorMode: true });
   t.after(async () => {
@@ -18,7 +18,7 @@ function connect(t: TestContext, address: string, closeServer: () => unknown): P
   return client;
 }
 
-test('reads ack deadline, retention, dead-letter attempts and backoff of a subscription', async (t) => {
+test('subscriptionWindows reads the ack deadline, retention, dead-letter attempts and backoff', async (t) => {
   const server = await startPubsub({ clock: systemClock() });
   const client = connect(t, server.address, () => server.close());
   await client.createTopic('orders');
@@ -44,7 +44,7 @@ test('reads ack deadline, retention, dead-letter attempts and backoff of a subsc
   assert.equal(await subscriptionWindows(client, 'missing'), undefined);
 });
 
-test('reads what a seek can bring back: the topic’s retention, and its snapshots but no other topic’s', async (t) => {
+test("subscriptionWindows reads the retention and snapshots of the subscription's own topic", async (t) => {
   const server = await startPubsub({ clock: systemClock() });
   const client = connect(t, server.address, () => server.close());
   await client.createTopic({ name: 'kept', messageRetentionDuration: { seconds: 31 * 86_400 } });
@@ -57,7 +57,7 @@ test('reads what a seek can bring back: the topic’s retention, and its snapsho
   assert.deepEqual([plain?.topicRetentionMs, plain?.hasSnapshots], [undefined, true]);
 });
 
-test('the windows are unknown where the server does not answer in the time given', async (t) => {
+test('subscriptionWindows returns undefined if the server does not respond within callTimeout', async (t) => {
   const sockets = new Set<Socket>();
   const deaf = createServer((socket) => sockets.add(socket.on('error', () => {}))).listen(0, '127.0.0.1');
   await once(deaf, 'listening');

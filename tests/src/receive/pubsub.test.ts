@@ -14,7 +14,7 @@ import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { answer } from '#shared/receive/pubsub-message.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
-// Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+// Otherwise the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 type SubscriptionOptions = Parameters<PubSub['createSubscription']>[2] & object;
@@ -50,7 +50,7 @@ async function setUp(t: TestContext, options: SubscriptionOptions = {}) {
   return { server, client, lines, handled, start, publish, texts };
 }
 
-test('a pulled message has the form that a pushed one has', async (t) => {
+test('a pulled message has the same shape as a pushed message', async (t) => {
   const { handled, start, publish, client, server } = await setUp(t);
   start(async () => ack());
   const id = await publish('hello', { attributes: { name: 'Łódź' }, orderingKey: 'k1' });
@@ -73,7 +73,7 @@ test('a pulled message has the form that a pushed one has', async (t) => {
   await until(() => server.stats().outstanding === 0);
 });
 
-test('a message that is not acknowledged comes again, whatever the handler did', async (t) => {
+test('a message is redelivered if its handler returns retry, throws or returns nothing', async (t) => {
   const { handled, start, publish, lines, server } = await setUp(t);
   const answers: Handler[] = [
     async () => retry(new Error('later')),
@@ -95,7 +95,7 @@ test('a message that is not acknowledged comes again, whatever the handler did',
   assert.ok(lines.every((line) => line.includes('"messageId"') && line.includes('"code"')));
 });
 
-test('B48: the attempt is there where the subscription counts, and absent elsewhere', async (t) => {
+test('B48: deliveryAttempt is set only on a subscription with a dead-letter policy', async (t) => {
   const { client, handled, start, publish } = await setUp(t);
   await client.createTopic('dead-1');
   await client.createSubscription('topic-1', 'sub-2', {
@@ -115,7 +115,7 @@ test('B48: the attempt is there where the subscription counts, and absent elsewh
   assert.deepEqual(attempts.toSorted(), ['sub-1 undefined', 'sub-2 1', 'sub-2 2', 'sub-2 3']);
 });
 
-test('no more handlers run at once than asked for', async (t) => {
+test('the number of running handlers never exceeds concurrency', async (t) => {
   const { start, publish, handled, server } = await setUp(t);
   let running = 0;
   let most = 0;
@@ -134,7 +134,7 @@ test('no more handlers run at once than asked for', async (t) => {
   assert.equal(handled.length, 20);
 });
 
-test('messages beyond the limit wait in the receiver, and are given back on close', async () => {
+test('messages beyond the concurrency limit wait in the receiver and are nacked on close', async () => {
   const events = new EventEmitter();
   const subscription = Object.assign(events, {
     name: 'projects/p/subscriptions/s',
@@ -176,7 +176,7 @@ test('messages beyond the limit wait in the receiver, and are given back on clos
   assert.deepEqual(answers, ['ack 1', 'nack 4', 'nack 5', 'ack 2', 'ack 3']);
 });
 
-test('close waits for what is running, acks it, and gives back what waits', async (t) => {
+test('close waits for the running handler, acks its message and nacks waiting messages', async (t) => {
   const { start, publish, handled, server } = await setUp(t);
   let finish = (): void => {};
   const receiver = start(() => new Promise((resolve) => (finish = () => resolve(ack()))), { concurrency: 1 });
@@ -195,7 +195,7 @@ test('close waits for what is running, acks it, and gives back what waits', asyn
   assert.equal(server.stats().backlog, 1);
 });
 
-test('nacked messages of an exactly-once subscription free their places in flow control', async (t) => {
+test('nacked messages on an exactly-once subscription free their flow control slots', async (t) => {
   const { start, publish, handled, server } = await setUp(t, { enableExactlyOnceDelivery: true });
   const failFiveTimes = async () => (handled.length > 5 ? ack() : Promise.reject(new Error('down')));
   start(failFiveTimes, { concurrency: 1, retry: { min: '1ms', max: '1ms' } });
@@ -204,7 +204,7 @@ test('nacked messages of an exactly-once subscription free their places in flow 
   assert.equal(handled.length, 6);
 });
 
-test('close does not wait for ever', async (t) => {
+test('close aborts running handlers after closeTimeout', async (t) => {
   const { start, publish, handled, server, lines } = await setUp(t);
   const receiver = start(() => new Promise(() => {}), { closeTimeout: '200ms' });
   await publish('a');
@@ -215,7 +215,7 @@ test('close does not wait for ever', async (t) => {
   assert.match(lines.join('\n'), /the running handlers are aborted/);
 });
 
-test('B53: a handler past its deadline gives its message back', async (t) => {
+test('B53: a message is redelivered after its handler exceeds handlerTimeout', async (t) => {
   const { start, publish, handled, lines } = await setUp(t);
   start(() => (handled.length === 1 ? new Promise(() => {}) : Promise.resolve(ack())), {
     handlerTimeout: '100ms',
@@ -225,7 +225,7 @@ test('B53: a handler past its deadline gives its message back', async (t) => {
   assert.match(lines.join('\n'), /HANDLER_TIMEOUT/);
 });
 
-test('B53: an ack that an exactly-once subscription refuses is logged and not thrown', async () => {
+test('B53: an ack that an exactly-once subscription rejects is logged instead of thrown', async () => {
   const lines: string[] = [];
   const log = jsonLog((line) => lines.push(line));
   const refusal = Object.assign(new Error('INVALID : expired'), { errorCode: 'INVALID' });
@@ -240,7 +240,7 @@ test('B53: an ack that an exactly-once subscription refuses is logged and not th
   assert.match(lines[0] ?? '', /"messageId":"42","answer":"ack","code":"INVALID"/);
 });
 
-test('B53: an error of the stream is logged and not thrown, and the stream opens again', async (t) => {
+test('B53: a stream error is logged instead of thrown, and the stream is reopened', async (t) => {
   const { client, handled, start, publish, lines, texts } = await setUp(t);
   start(async () => ack(), { reopenAfter: '50ms' }, client.subscription('sub-2'));
   await until(() => lines.length > 0);
@@ -251,7 +251,7 @@ test('B53: an error of the stream is logged and not thrown, and the stream opens
   assert.equal(texts(), 'late');
 });
 
-test('options are checked before anything is received', async (t) => {
+test('receive rejects invalid options before it receives any message', async (t) => {
   const { start } = await setUp(t);
   const handler: Handler = async () => ack();
   const wrong: object[] = [{ consumer: '' }, { consumer: undefined }, { consumer: 5 }, { source: '' }];
@@ -274,7 +274,7 @@ test('options are checked before anything is received', async (t) => {
   );
 });
 
-test('a subscription object serves one receiver at a time: with two, the ack of one would settle for both', async (t) => {
+test('a second receiver on the same subscription object fails with SUBSCRIPTION_IN_USE', async (t) => {
   const { client, start, publish, texts } = await setUp(t);
   const subscription = client.subscription('sub-1');
   const first = start(async () => ack(), {}, subscription);
@@ -290,7 +290,7 @@ test('a subscription object serves one receiver at a time: with two, the ack of 
 const pause = (milliseconds: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, milliseconds));
 
-test('a receiver says what it listens to, and nothing more where its emulator runs', async (t) => {
+test('a receiver logs one startup line with its subscription and emulator address', async (t) => {
   const { start, publish, handled, server, lines } = await setUp(t);
   start(async () => ack(), { log: jsonLog((line) => lines.push(line)) });
   await publish('a');
@@ -301,7 +301,7 @@ test('a receiver says what it listens to, and nothing more where its emulator ru
   );
 });
 
-test('a receiver and a publisher each say that no emulator answers, and go on once it does', async (t) => {
+test('a receiver and a publisher each log an unreachable emulator, and continue when it starts', async (t) => {
   const { server, client: admin } = await setUp(t);
   await admin.topic('topic-1').publishMessage({ data: Buffer.from('a') });
   const port = await freePort();
@@ -326,7 +326,7 @@ test('a receiver and a publisher each say that no emulator answers, and go on on
   assert.deepEqual(errors, [line, line]);
 });
 
-test('a Node before 22 is refused by name', () => {
+test('checkNode rejects Node versions before 22', () => {
   assert.throws(() => checkNode('20.19.0'), { message: 'Node is 20.19.0. Expected: 22 or later.' });
   checkNode('22.0.0');
 });

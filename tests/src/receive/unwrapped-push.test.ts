@@ -10,7 +10,7 @@ import type { Message } from '#shared/core/message.ts';
 import { readPush } from '#shared/receive/push.ts';
 
 type Fixture = Readonly<{
-  /** Publishes the message, and gives back what the receiver reads, with the server's lines about it. */
+  /** Publishes a message. Returns it as the receiver read it, with the server's log lines about it. */
   pushed(
     attributes: Readonly<Record<string, string>>,
     orderingKey?: string,
@@ -59,7 +59,7 @@ async function fixture(t: TestContext): Promise<Fixture> {
   };
 }
 
-test('reads what was published, in any script, from the headers of an unwrapped push', async (t) => {
+test('an unwrapped push preserves Unicode attributes and ordering keys in its headers', async (t) => {
   const { pushed } = await fixture(t);
   for (const dedupId of [
     'order-1',
@@ -80,7 +80,7 @@ test('reads what was published, in any script, from the headers of an unwrapped 
   }
 });
 
-test('logs what no header can carry, and leaves it out', async (t) => {
+test('attributes that cannot be HTTP headers are omitted and logged', async (t) => {
   const { pushed } = await fixture(t);
   const { message, lines } = await pushed({
     good: 'a',
@@ -120,7 +120,7 @@ test('logs what no header can carry, and leaves it out', async (t) => {
   );
 });
 
-test('an ordering key that no header can carry is logged too', async (t) => {
+test('an ordering key that cannot be an HTTP header is omitted and logged', async (t) => {
   const { pushed } = await fixture(t);
   const { message, lines } = await pushed({}, 'a\nb');
   assert.equal(message.orderingKey, undefined);

@@ -1,4 +1,4 @@
-/** The runner over folders of its own, in which things go wrong. */
+/** Tests the test runner on temporary folders with failing and leaking test files. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ function suite(t: TestContext, files: Readonly<Record<string, string>>, ...args:
     JSON.stringify({ type: 'module', workspaces: ['one', 'packaging'] }),
   );
   for (const [name, text] of Object.entries(files)) writeFileSync(join(root, 'one/src', name), text);
-  // A process that node:test started would not start others.
+  // With NODE_TEST_CONTEXT set, node:test would not start test processes.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
@@ -35,7 +35,7 @@ function suite(t: TestContext, files: Readonly<Record<string, string>>, ...args:
   return { status, out, lines: stdout.trim().split('\n') };
 }
 
-test('passes and skips are counted, and the exit code is 0', (t) => {
+test('the runner counts passed and skipped tests and exits with 0', (t) => {
   const skips = `${ALONE}${IMPORTS}test('needs more', { skip: 'no curl on the PATH' }, () => {});\n`;
   const ended = suite(t, {
     'a.test.ts': PASSES,
@@ -92,7 +92,7 @@ const leaves: readonly (readonly [what: string, left: string, said: RegExp])[] =
 ];
 
 for (const [what, left, said] of leaves) {
-  test(`a file in a shared process that leaves ${what} behind fails, and the next one does not`, (t) => {
+  test(`a file that leaks ${what} in a shared process fails without failing the next file`, (t) => {
     const text = `${IMPORTS}test('leaves', () => { ${left} });\n`;
     const { status, lines, out } = suite(t, { 'a.test.ts': text, 'b.test.ts': PASSES });
     assert.deepEqual([status, lines.at(-1)], [1, '2 passed, 1 failed, 0 skipped'], out);
@@ -100,26 +100,26 @@ for (const [what, left, said] of leaves) {
   });
 }
 
-test('a file in a shared process finds the environment as it was before the last one', (t) => {
+test('environment variables are reset between files in a shared process', (t) => {
   const text = `${IMPORTS}test('sets', () => { assert.ok(process.env.PATH && !process.env.LEFT); process.env.LEFT = 'behind'; delete process.env.PATH; });\n`;
   const { lines, out } = suite(t, { 'a.test.ts': text, 'b.test.ts': text });
   assert.equal(lines.at(-1), '2 passed, 0 failed, 0 skipped', out);
 });
 
-test('what a hook of the file closes is not left behind', (t) => {
+test("a timer that the file's after hook clears is not reported as a leak", (t) => {
   const text = `${PASSES}import { after, before } from 'node:test';\nlet timer;\nbefore(() => { timer = setTimeout(() => {}, 30_000); });\nafter(() => clearTimeout(timer));\n`;
   const { lines, out } = suite(t, { 'a.test.ts': text });
   assert.equal(lines.at(-1), '1 passed, 0 failed, 0 skipped', out);
 });
 
-test('a file that dies in the middle is a failure', (t) => {
+test('a test file whose process is killed counts as a failure', (t) => {
   const text = `${ALONE}${IMPORTS}test('x', () => {});\ntest('dies', () => process.kill(process.pid, 'SIGKILL'));\n`;
   const { status, lines, out } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': text });
   assert.equal(status, 1, out);
   assert.match(lines.at(-1) ?? '', /^[12] passed, 1 failed, 0 skipped$/, out);
 });
 
-test('a process that a file left behind is an error that names the file', {
+test('leaked reports a leftover process with the test file that started it', {
   skip: process.platform !== 'linux' && 'no /proc',
 }, async (t) => {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1_000)'], {
@@ -137,7 +137,7 @@ test('a process that a file left behind is an error that names the file', {
   assert.deepEqual(await leaked(`leaks-${process.pid}:`), []);
 });
 
-test('a test that leaves a child behind makes the exit code 1', {
+test('a test that leaks a child process makes the runner exit with 1', {
   skip: process.platform !== 'linux' && 'no /proc',
 }, (t) => {
   const text = `import { spawn } from 'node:child_process';\n${IMPORTS}test('leaves', () => spawn(process.execPath, ['-e', 'setTimeout(() => {}, 600_000)'], { detached: true, stdio: 'ignore' }).unref());\n`;
@@ -148,7 +148,7 @@ test('a test that leaves a child behind makes the exit code 1', {
   assert.match(out, /1 passed, 1 failed, 0 skipped/);
 });
 
-test('named files run alone, a name that is no test file is refused', (t) => {
+test('the runner runs only the named files and rejects a path that is not a test file', (t) => {
   const files = { 'a.test.ts': PASSES, 'b.test.ts': fails };
   assert.deepEqual(suite(t, files, 'one/src/a.test.ts').lines.at(-1), '1 passed, 0 failed, 0 skipped');
   const { status, out } = suite(t, files, 'one/src/c.test.ts');
@@ -159,8 +159,8 @@ test('named files run alone, a name that is no test file is refused', (t) => {
   );
 });
 
-test('searches are the files that read how many schedules to try', (t) => {
-  // Written so that this file is not one itself.
+test('--searches selects files that read the schedule count, and --long selects mutants and kills', (t) => {
+  // Uses a variable, so that the runner does not classify this file as a search.
   const name = 'TEST_SCHEDULES';
   const search = `${IMPORTS}test(\`\${process.env['${name}']} schedules\`, () => {});\n`;
   const { lines } = suite(t, { 'a.test.ts': PASSES, 'b.test.ts': search }, '--searches');
@@ -173,7 +173,7 @@ test('searches are the files that read how many schedules to try', (t) => {
   assert.equal(long.lines.at(-1), '2 passed, 0 failed, 0 skipped');
 });
 
-test('mutants and kill runs are left to the searches, unless they are named', (t) => {
+test('mutant and kill tests are not run by default, but run with --searches or by name', (t) => {
   const files = { 'a.test.ts': PASSES, 'mutants.test.ts': PASSES, 'kills.test.ts': PASSES };
   const passed = (...args: string[]) => suite(t, files, ...args).lines.at(-1);
   assert.equal(passed(), '1 passed, 0 failed, 0 skipped');
@@ -192,12 +192,12 @@ test('a file in a lane runs only with its lane, and an unknown lane is an error'
   assert.match(unknown.out, /unknown lane "pakages"/);
 });
 
-test('a suite that is skipped counts as skipped, and not as a file without a test', (t) => {
+test('a skipped suite counts as skipped instead of as a file without tests', (t) => {
   const skipped = "import { suite } from 'node:test';\nsuite('s', { skip: 'no server' }, () => {});\n";
   assert.equal(suite(t, { 'a.test.ts': skipped }).lines.at(-1), '0 passed, 0 failed, 1 skipped');
 });
 
-test('the slowest files are printed on request, with their tests', (t) => {
+test('--slowest prints the slowest files with their test counts', (t) => {
   const { out } = suite(
     t,
     { 'a.test.ts': PASSES, 'b.test.ts': ALONE + PASSES },

@@ -24,7 +24,7 @@ import { type Ran, runUnits } from './run.ts';
 import { countsOf, type FileRow, rowsOf } from './tally.ts';
 import { testFiles } from './test-files.ts';
 
-/** For one test, longer than `until` waits on a busy machine; a search of `test:deep` takes longer. */
+/** The timeout for one test. It is longer than `until` waits on a busy machine. Searches in `test:deep` need more. */
 const TEST_TIMEOUT_MS = 300_000;
 const SEARCH_TIMEOUT_MS = 3_600_000;
 const ROWS = 25;
@@ -44,7 +44,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 const { root } = values;
-// What a process of the suite compiled, the next ones load; `npm ci` would empty a folder in node_modules.
+// Test processes share a compile cache. It is outside node_modules, which `npm ci` would empty.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), 'node-compile-cache');
 const known = testFiles(root);
 const unknown = positionals.filter((file) => !known.includes(file));
@@ -86,11 +86,11 @@ function ended(ran: Ran): void {
   for (const key of ['passed', 'failed', 'skipped'] as const) total[key] += counts[key];
   const own = rowsOf(ran, root);
   rows.push(...own);
-  // A file that failed as a whole has been counted.
+  // A file that failed before it ran any test is already counted as a failure.
   const empty = counts.failed > 0 ? [] : own.filter(({ tests }) => tests === 0);
   silent.push(...empty.map(({ file }) => `${file} ran no test`));
   for (const event of ran.events) {
-    // The sums of one unit would read as those of the suite.
+    // Drops each unit's summary, which could be mistaken for the totals of the whole run.
     if (event.type === 'test:summary' || (event.type === 'test:diagnostic' && event.data.file === undefined))
       continue;
     reporter.write(event);
@@ -102,7 +102,7 @@ const mark = `${process.pid}.${Date.now()}:`;
 const planned = units(root, chosen);
 await runUnits(isDeep ? planned.flatMap(apart) : planned, {
   root,
-  // Files that start processes mostly wait for them, so that as many others run beside them.
+  // Files that start processes mostly wait, so they get their own slots in addition to the CPU-bound files.
   slots: { waiting: cores, working: cores },
   testTimeoutMs: isDeep ? SEARCH_TIMEOUT_MS : TEST_TIMEOUT_MS,
   mark,

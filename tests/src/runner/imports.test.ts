@@ -15,7 +15,7 @@ function folderWith(t: TestContext, files: Readonly<Record<string, string>>): st
   return folder;
 }
 
-test('follows imports, exports and dynamic imports from file to file, also in a circle', (t) => {
+test('importReader follows imports, re-exports and dynamic imports, including cycles', (t) => {
   const folder = folderWith(t, {
     'a.test.ts': "import assert from 'node:assert/strict';\nimport { b } from './b/b.ts';\n",
     'b/b.ts': "export {\n  c,\n} from '../c.ts';\nexport * from './d.ts';\n",
@@ -31,7 +31,7 @@ test('follows imports, exports and dynamic imports from file to file, also in a 
   assert.deepEqual([...modules].toSorted(), ['ioredis', 'node:assert/strict', 'node:net']);
 });
 
-test('imports of types alone reach nothing', (t) => {
+test('importReader ignores type-only imports', (t) => {
   const folder = folderWith(t, {
     'a.test.ts':
       "import type { Server } from 'node:http';\nexport type { B } from './b.ts';\nconst from = 'node:net';\n",
@@ -40,7 +40,7 @@ test('imports of types alone reach nothing', (t) => {
   assert.deepEqual([sources.length, [...modules]], [1, []]);
 });
 
-test('a package of the repository is followed into its sources', () => {
+test('importReader follows a workspace package into its source files', () => {
   const file = new URL('../../../emulator/src/stack/stack.test.ts', import.meta.url).pathname;
   const benchmark = new URL('../../../bench/src/order-cost/order-cost.test.ts', import.meta.url).pathname;
   const read = importReader();

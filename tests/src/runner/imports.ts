@@ -1,6 +1,6 @@
 /**
- * What a test file reaches through its imports, read from the text of the sources: from file to file, to the packages
- * and Node modules at the end. Imports of types alone reach nothing.
+ * Finds the source files, packages and Node modules that a test file imports transitively, by scanning source text.
+ * Type-only imports are ignored.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,7 +9,7 @@ import { dirname, isAbsolute, join } from 'node:path';
 export type Reached = Readonly<{
   /** The file itself and every source of the repository that is loaded with it, as absolute paths. */
   sources: readonly string[];
-  /** Node modules (`node:net`) and packages (`@google-cloud/pubsub`), as they are written. */
+  /** Node modules (`node:net`) and packages (`@google-cloud/pubsub`), by import specifier. */
   modules: ReadonlySet<string>;
 }>;
 
@@ -18,7 +18,7 @@ const STATEMENT =
 const OWN = /^(?:pubsub-guarantees|#shared\/)/;
 
 /**
- * A reader that looks at each source once.
+ * Creates a reader that parses each source file once.
  *
  * @example
  * ```ts
@@ -37,7 +37,7 @@ export function importReader(): (file: string) => Reached {
       seen.set(source, imports);
       for (const name of imports) {
         if (!isAbsolute(name)) modules.add(name);
-        // What is missing fails when the test is loaded.
+        // A missing file is skipped here, because loading the test reports it.
         else if (existsSync(name)) sources.add(name);
       }
     }
@@ -45,7 +45,7 @@ export function importReader(): (file: string) => Reached {
   };
 }
 
-/** What one source imports: a path for a source of the repository, a name for anything else. */
+/** Returns a file's imports: paths for repository sources, and specifiers for everything else. */
 function importsOf(file: string): readonly string[] {
   if (!file.endsWith('.ts')) return [];
   const names = [...readFileSync(file, 'utf8').matchAll(STATEMENT)].map(([, from, by]) => from ?? by ?? '');

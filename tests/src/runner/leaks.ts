@@ -1,15 +1,15 @@
-/** Processes that a test started and did not end, found by a variable that they inherited. Linux; elsewhere none. */
+/** Finds processes that a test started and did not stop, by an inherited environment variable. Works only on Linux. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Set for each process of the suite; its children inherit it with the rest of the environment. */
+/** The environment variable that marks each test process. Child processes inherit it. */
 export const MARK = 'TEST_SUITE_UNIT';
 
-/** A process that is about to end is given so long. */
+/** How long to wait for a process that is about to exit. */
 const PATIENCE_MS = 5_000;
 const STEP_MS = 50;
 
-/** A line for each process other than this one that still has a mark beginning with `prefix`. */
+/** Returns a line for each other running process whose mark starts with `prefix`. */
 export async function leaked(prefix: string, patienceMs = PATIENCE_MS): Promise<readonly string[]> {
   for (let waited = 0; ; waited += STEP_MS) {
     const found = marked(prefix);
@@ -29,7 +29,7 @@ function marked(prefix: string): readonly string[] {
   });
 }
 
-/** Empty for a process that is gone, has ended, or belongs to another user. */
+/** Returns an empty list for a process that has exited or belongs to another user. */
 function read(pid: string, what: 'environ' | 'cmdline'): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/${what}`, 'utf8').split('\0');

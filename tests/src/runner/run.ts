@@ -1,6 +1,6 @@
 /**
- * Runs the units of the suite, several at a time, each by node:test's own `run()` in a process of its own. Hands on
- * the events of a unit when that has ended, so that the lines of two units never mix.
+ * Runs the suite's units concurrently, each in its own process with node:test's `run()`. A unit's events are forwarded
+ * when it ends, so that the output of two units never interleaves.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,18 +33,21 @@ export type Ran = Readonly<{ unit: Unit; events: readonly TestEvent[]; seconds: 
 
 export type Running = Readonly<{
   root: string;
-  /** Processes at a time that start others, and beside them processes that do not. Each lends a hand at the end. */
+  /**
+   * The concurrency for units that start processes (`waiting`) and for other units (`working`). An idle slot takes
+   * units of the other kind.
+   */
   slots: Readonly<{ waiting: number; working: number }>;
-  /** For one test. */
+  /** The timeout for one test. */
   testTimeoutMs: number;
-  /** Begins the mark of each process. */
+  /** The prefix of the mark that identifies each process for leak detection. */
   mark: string;
   ended(ran: Ran): void;
 }>;
 
 const TOGETHER = fileURLToPath(new URL('./together.ts', import.meta.url));
 const USAGE_FILE = new URL('./usage.ts', import.meta.url).href;
-/** A file has many tests, and may share the processors with other work: only what hangs is stopped by this. */
+/** A unit's timeout in test timeouts. It only stops hangs, because a unit has many tests and may share the CPUs. */
 const UNIT_TIMEOUTS = 6;
 
 export async function runUnits(all: readonly Unit[], running: Running): Promise<void> {
@@ -87,7 +90,7 @@ function readUsage(file: string): number {
   try {
     return Number(readFileSync(file, 'utf8'));
   } catch {
-    // The process did not come to its end by itself.
+    // The process was killed before it wrote its CPU usage.
     return 0;
   }
 }

@@ -1,16 +1,18 @@
-/** Counts what the units reported: tests by result, and for each file its tests and its time. */
+/** Counts the units' test results, and each file's tests and duration. */
 import { isAbsolute, join } from 'node:path';
 import type { Ran, TestEvent } from './run.ts';
 
 export type Counts = Readonly<{ passed: number; failed: number; skipped: number }>;
 export type FileRow = Readonly<{ file: string; seconds: number; cpuSeconds: number; tests: number }>;
 
-/** Results of one unit. What failed outside a test (a file that does not load, a hook) counts as one failure. */
+/**
+ * Counts one unit's results. A failure outside a test, such as a load error or a failed hook, counts as one failure.
+ */
 export function countsOf({ events }: Ran): Counts {
   const all = events.filter(
     ({ type, data }) => type === 'test:fail' && data.details?.error?.failureType !== 'subtestsFailed',
   );
-  // A fault that is known and named, and not mended yet: counted with what is skipped, as node:test does not fail for it.
+  // A failing `todo` test marks a known bug. It counts as skipped, because node:test does not fail the run for it.
   const known = all.filter(({ data }) => isSkipped(data.todo));
   const failed = all.filter(({ data }) => !isSkipped(data.todo));
   const passed = events.filter((event) => event.type === 'test:pass' && isTest(event));
@@ -24,14 +26,16 @@ export function countsOf({ events }: Ran): Counts {
   };
 }
 
-/** Neither a suite nor a file, which node:test reports in the place of tests where it has none. A skipped suite counts as one test. */
+/** Excludes suites, and files without tests, which node:test reports as tests. A skipped suite counts as one test. */
 const isTest = ({ data: { name, details, skip } }: TestEvent): boolean =>
   (details?.type !== 'suite' || isSkipped(skip)) && !(name !== undefined && isAbsolute(name));
 
-/** A reason may be the empty string. */
+/** The skip reason may be an empty string. */
 const isSkipped = (skip: string | boolean | undefined): boolean => skip !== undefined && skip !== false;
 
-/** A row for each file of a unit. Files that share a process share its CPU time by the time that each took. */
+/**
+ * Returns a row for each file of a unit. A shared process's CPU time is divided in proportion to each file's duration.
+ */
 export function rowsOf({ unit, events, seconds, cpuSeconds }: Ran, root: string): readonly FileRow[] {
   const ended = events.filter(({ type }) => type === 'test:pass' || type === 'test:fail');
   const [only = ''] = unit.files;

@@ -1,7 +1,9 @@
 /**
- * One process for several test files, named after their kind in its arguments: each file is a suite, so that its hooks are its own, and
- * the file must leave the process as it found it, or its suite fails. Only variables of the environment, which lead
- * Google's clients to a server, are put back for it. Started by the runner; `run.ts` has the rest.
+ * Runs several test files in one process. `run.ts` starts it with the unit's kind and the files as arguments.
+ *
+ * Each file becomes a suite, so that its hooks apply only to its own tests. A suite fails if its file leaves the
+ * process changed. Only environment variables are restored automatically, because tests set them to point Google's
+ * clients at a server.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
@@ -16,11 +18,11 @@ const VARIABLES = { ...process.env, METADATA_SERVER_DETECTION: 'none' };
 
 const [kind, ...files] = process.argv.slice(2);
 
-/** What a file could leave behind for the next one, a line each. */
+/** Describes the process state that a file could leak to the next file, one line per item. */
 function traces(): readonly string[] {
   const settings = [`${Error.stackTraceLimit} lines of a stack trace`, `folder ${process.cwd()}`];
-  // Clients and parsers add globals and listeners when they are first used, and keep connections for a while after
-  // they are closed. With them the process only has to come to its end.
+  // Clients and parsers add globals and listeners on first use, and keep connections briefly after they are closed.
+  // Files that may use them are only checked for changed settings, and the process must exit.
   if (kind !== 'memory') return settings;
   return [
     ...settings,
@@ -30,7 +32,7 @@ function traces(): readonly string[] {
   ];
 }
 
-/** Pipes are those of the process itself, and what is immediate ends by itself. */
+/** Lists the active resources. Pipes belong to the process itself, and immediates end on their own. */
 const open = (): readonly string[] =>
   process.getActiveResourcesInfo().filter((name) => !/^(?:Pipe|Immediate|TTY)/.test(name));
 
@@ -44,9 +46,9 @@ for (const file of files) {
       for (const trace of traces()) found.add(trace);
     });
     await import(pathToFileURL(file).href);
-    // Hooks run in the order of their registration, so the file's own have closed what it opened.
+    // Hooks run in registration order, so the file's own hooks have already closed its resources.
     after(async () => {
-      // A file or a timer that is about to end is given the time for it.
+      // Waits briefly for file handles and timers that are about to close.
       for (let turn = 0; turn < TURNS && left().some((trace) => trace.includes(OPEN)); turn += 1)
         await pause(TURN_MS);
       assert.deepEqual(left(), [], 'the file changes the process that it shares with others');

@@ -19,7 +19,7 @@ test('the units cover every test file of the repository, each once', () => {
   assert.deepEqual(planned.toSorted(), everywhere.toSorted());
 });
 
-test('a process is shared by few enough files', () => {
+test('a unit has at most 20 files if it is shared, and otherwise one file', () => {
   for (const { isShared, files } of UNITS) {
     assert.ok(files.length > 0 && files.length <= (isShared ? 20 : 1), files.join(' '));
   }
@@ -35,7 +35,7 @@ const kinds: readonly (readonly [what: string, modules: readonly string[], kind:
 ];
 
 for (const [what, modules, kind] of kinds) {
-  test(`a file that ${what} is of the kind ${kind}`, () => {
+  test(`a test file that ${what} is classified as ${kind}`, () => {
     assert.equal(kindOf({ sources: ['/a.test.ts'], modules: new Set(modules) }), kind);
   });
 }
@@ -58,7 +58,7 @@ for (const [what, text, shares] of sharing) {
   });
 }
 
-test('a hook in a file that several may load belongs to one process', () => {
+test('a test file cannot share a process if an imported module registers a hook', () => {
   const reached = { sources: ['/a.test.ts', '/testing/fixture.ts'], modules: new Set<string>() };
   assert.ok(!canShare(reached, (file) => (file === '/a.test.ts' ? '' : 'after(() => {});\n')));
 });

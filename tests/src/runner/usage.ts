@@ -1,13 +1,13 @@
-/** Loaded before a test file: writes what its process and the children that it waited for took of the processors. */
+/** Loaded before a test file. On exit, writes the CPU time of the process and of the children that it waited for. */
 import { readFileSync, writeFileSync } from 'node:fs';
 
-/** The path of the file to write to. */
+/** The environment variable that holds the output file's path. */
 export const USAGE = 'TEST_SUITE_USAGE';
-/** Kernel ticks a second: `USER_HZ`, 100 on every Linux that Node runs on. */
+/** Kernel ticks per second (`USER_HZ`), which is 100 on every Linux that Node supports. */
 const TICKS = 100;
 
 const path = process.env[USAGE];
-// The children of a test are not test files.
+// A test's child processes must not write to the same file.
 delete process.env[USAGE];
 
 if (path !== undefined) process.on('exit', () => writeFileSync(path, String(cpuSeconds())));

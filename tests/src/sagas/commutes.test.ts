@@ -37,7 +37,7 @@ test('an undo that adds its amount back commutes in all 19 orders of two sagas',
   assert.equal(await check(credit), 19);
 });
 
-test('an undo that writes back the old value is shown with the shortest order that breaks it', async () => {
+test('checkCommutes reports the shortest failing order for an undo that restores the old value', async () => {
   const restoring: ParticipantStep<Transaction> = {
     ...credit,
     async undo(_amount, { transaction, saga }) {
@@ -53,11 +53,11 @@ test('an undo that writes back the old value is shown with the shortest order th
   await assert.rejects(check(restoring), { message: lines.join('\n') });
 });
 
-test('sagas that exclude each other are compared in the orders that the step accepts', async () => {
+test('checkCommutes compares mutually exclusive sagas only in the orders that the step accepts', async () => {
   assert.equal(await check(credit, [60, 70]), 9);
 });
 
-test('a body that is always refused, and an undo that refuses, fail the check', async () => {
+test('checkCommutes fails if a body is always refused or an undo is refused', async () => {
   await assert.rejects(check(credit, [10, 200]), /refuses bodies\[1\] in every order/);
   await assert.rejects(
     check({ ...credit, undo: async () => refused('NO') }),
@@ -65,7 +65,7 @@ test('a body that is always refused, and an undo that refuses, fail the check', 
   );
 });
 
-test('one body alone, and a step without an undo, are refused', async () => {
+test('checkCommutes rejects a single body and a step without an undo', async () => {
   await assert.rejects(check(credit, [10]), /bodies is .*Expected: an array of 2 to 3/);
   await assert.rejects(check({ do: async () => done() }), /step.undo is undefined/);
 });

@@ -1,6 +1,6 @@
 /**
- * What a step costs in Firestore, counted as its requests leave the client: the difference between a saga of six steps and
- * one of two. A start, an end and a timer are no part of it.
+ * Measures the Firestore operations of one saga step from the client's requests. The difference between a six-step and
+ * a two-step saga excludes the start, the end and timers.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ type Write = Readonly<{ delete?: unknown }>;
 type Request = Readonly<{ writes?: readonly Write[]; documents?: readonly unknown[] }>;
 type Send = (method: string, ...rest: unknown[]) => unknown;
 
-/** Of documents. A query is one read at least. */
+/** Counts document operations. A query counts as one read, which is its minimum cost. */
 function counted(firestore: Firestore): Counts {
   const counts: Counts = { reads: 0, writes: 0, deletes: 0 };
   const count = (method: string, given: readonly unknown[]): void => {
@@ -46,7 +46,7 @@ function sagaOf(steps: number) {
   return saga;
 }
 
-test('a step costs at most 2 reads, 8 writes and 2 deletes, beside its own', async (t) => {
+test('a saga step costs 2 reads, 8 writes and 2 deletes in addition to its own operations', async (t) => {
   const ground = await firestoreGround();
   t.after(() => ground.close());
   const counts = counted(ground.firestore);

@@ -1,4 +1,4 @@
-/** The ground of saga tests on Firestore of the local stack, whose time a test moves. */
+/** The saga test fixture on the local Firestore, with a clock that tests can advance. */
 import type { Firestore, Settings, Transaction } from '@google-cloud/firestore';
 import { startFirestore } from 'pubsub-guarantees-emulator';
 import { systemClock } from '#shared/core/clock.ts';

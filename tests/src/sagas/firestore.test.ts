@@ -1,6 +1,6 @@
 /**
- * Contracts and rules on Firestore: on the local stack's server, and the contracts on the one that
- * TEST_FIRESTORE_EMULATOR_HOST names too.
+ * Runs the saga contracts and rules on the local Firestore. The contracts also run on the server in
+ * TEST_FIRESTORE_EMULATOR_HOST if it is set.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -18,7 +18,7 @@ import { sagaRules } from '#shared/contracts/sagas/rules.ts';
 import { stepRecordId } from '#shared/sagas/step-records.ts';
 import { firestoreGround } from './firestore-ground.ts';
 
-/** Collections of their own: another emulator keeps what earlier runs left behind. */
+/** Each run uses its own collections, because an external emulator keeps data from earlier runs. */
 const run = `${process.pid}-${randomUUID()}`;
 const inboxOf = (firestore: Firestore) =>
   firestoreInbox(firestore, {
@@ -59,7 +59,7 @@ sagaRules('on Firestore of the local stack', async () => firestoreGround());
 
 choreographyContract('on Firestore of the local stack', async () => firestoreGround());
 
-test('the stores know the project that their client was given, and say that they do not know one that it still has to ask for', () => {
+test("the saga stores return their client's project ID, or undefined if it was not configured", () => {
   for (const [settings, project] of [
     [{ projectId: 'orders' }, 'orders'],
     [{}, undefined],

@@ -1,7 +1,7 @@
 /**
- * Sagas while the orchestrator and the participants are killed with SIGKILL, one after the other: each ends completed or
- * compensated, no effect is there twice, none is half done, none is open. The run is the demo's, as a process of its own, on
- * the local stack; what it judges by is the participants' own book.
+ * Runs the saga demo on the local stack while the orchestrator and participants are killed with SIGKILL in turn. Every
+ * saga must end completed or compensated, with no duplicate or partial effect. The demo checks this against the
+ * participants' own records.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -10,13 +10,13 @@ import { fileURLToPath } from 'node:url';
 
 const DEMO = fileURLToPath(new URL('../../../examples/src/sagas/demo/cli.ts', import.meta.url));
 
-/** A few by default, since each costs the start of a process; `npm run test:kills` takes 50. */
+/** The default is small because each kill needs a process start. `npm run test:kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 const SAGAS = Math.max(16, 4 * KILLS);
-/** Far above what the run needs: a busy machine takes several seconds for the start of a process. */
+/** The limit is generous because a process can take several seconds to start on a busy machine. */
 const LIMIT_SECONDS = 120 + 30 * KILLS;
 
-test(`orchestrator and participants killed ${KILLS} times: ${SAGAS} sagas end whole`, async (t) => {
+test(`after ${KILLS} kills, all ${SAGAS} sagas complete or compensate without duplicate effects`, async (t) => {
   const args = ['--orders', SAGAS, '--kills', KILLS, '--limit', Math.min(LIMIT_SECONDS, 3_600)].map(String);
   const { code, out, err } = await new Promise<Readonly<{ code: number; out: string; err: string }>>(
     (resolve) => {
