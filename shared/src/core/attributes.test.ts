@@ -25,26 +25,26 @@ const refuses = (attributes: Record<string, string>, name: string, orderingKey?:
     JSON.stringify(attributes),
   );
 
-test('a message without attributes of the contract asks for nothing', () => {
+test('a message without toolkit attributes has no delivery options', () => {
   assert.deepEqual(deliveryOptions({}), {});
   assert.deepEqual(deliveryOptions({ tenant: 'a', DELAY: 'x', dedupid: '' }, 'k1'), {});
 });
 
-test('B41: a delay is whole seconds in digits, counted from the publish time', () => {
+test('B41: delay is an integer number of seconds, counted from the publish time', () => {
   assert.deepEqual(deliveryOptions({ delay: '60' }), { deliverAtMs: PUBLISHED + 60_000 });
   assert.deepEqual(deliveryOptions({ delay: '0' }), {});
   assert.deepEqual(deliveryOptions({ delay: '60000' }), { deliverAtMs: PUBLISHED + 60_000_000 });
   assert.deepEqual(deliveryOptions({ delay: '315360000' }), { deliverAtMs: PUBLISHED + 315_360_000_000 });
 });
 
-test('a delay may have a unit', () => {
+test('delay accepts a unit such as 250ms, 90s or 5m', () => {
   const units = { '250ms': 250, '90s': 90_000, '5m': 300_000, '2h': 7_200_000, '3650d': 315_360_000_000 };
   for (const [delay, delayMs] of Object.entries(units))
     assert.deepEqual(deliveryOptions({ delay }), { deliverAtMs: PUBLISHED + delayMs });
   assert.deepEqual(deliveryOptions({ delay: '0m' }), {});
 });
 
-test('B41: every other delay is refused, and its meaning not guessed at', () => {
+test('B41: a malformed, negative or too long delay is rejected', () => {
   for (const delay of [
     '-1',
     '-0',
@@ -80,7 +80,7 @@ test('B41: every other delay is refused, and its meaning not guessed at', () => 
   }
 });
 
-test('B41: a due time has a zone, and may be past or ten years ahead', () => {
+test('B41: deliverAt needs a time zone, and may be in the past or up to ten years ahead', () => {
   const at = (text: string): number | undefined => deliveryOptions({ deliverAt: text }).deliverAtMs;
   assert.equal(at('2026-03-29T02:30:00+01:00'), Date.UTC(2026, 2, 29, 1, 30));
   assert.equal(at('2026-10-25T02:30:00Z'), Date.UTC(2026, 9, 25, 2, 30));
@@ -94,7 +94,7 @@ test('B41: a due time has a zone, and may be past or ten years ahead', () => {
   }
 });
 
-test('B41: gives the same time in every zone of the machine', () => {
+test("B41: deliverAt does not depend on the machine's time zone", () => {
   const before = process.env['TZ'];
   try {
     const times = ['UTC', 'America/New_York', 'Asia/Kolkata'].map((zone) => {
@@ -108,12 +108,12 @@ test('B41: gives the same time in every zone of the machine', () => {
   }
 });
 
-test('one time, not two', () => {
+test('a message with both delay and deliverAt is rejected', () => {
   refuses({ delay: '60', deliverAt: '2026-01-02T00:01:00Z' }, 'deliverAt');
   refuses({ delay: '0', deliverAt: '2026-01-02T00:01:00Z' }, 'deliverAt');
 });
 
-test('keys are 1 to 1024 bytes', () => {
+test('dedupId, scheduleKey and sequenceKey must be 1 to 1024 bytes long', () => {
   const longest = 'é'.repeat(512);
   assert.deepEqual(deliveryOptions({ dedupId: longest, scheduleKey: 'k' }), {
     dedupId: longest,
@@ -127,7 +127,7 @@ test('keys are 1 to 1024 bytes', () => {
   refuses({ sequence: '1', sequenceKey: 'k', sequenceEpoch: '' }, 'sequenceEpoch');
 });
 
-test('a cancellation names what it cancels, and says nothing else', () => {
+test('cancel must be "true", needs a scheduleKey and allows no delay or deliverAt', () => {
   assert.deepEqual(deliveryOptions({ cancel: 'true', scheduleKey: 'k' }), { cancel: true, scheduleKey: 'k' });
   for (const cancel of ['false', 'True', '1', '']) refuses({ cancel, scheduleKey: 'k' }, 'cancel');
   refuses({ cancel: 'true' }, 'cancel');
@@ -135,7 +135,7 @@ test('a cancellation names what it cancels, and says nothing else', () => {
   refuses({ cancel: 'true', scheduleKey: 'k', deliverAt: '2026-01-02T00:01:00Z' }, 'cancel');
 });
 
-test('a sequence number counts from 1 up to 2^53 - 1', () => {
+test('sequence must be an integer from 1 to 2^53 - 1', () => {
   const number = (text: string): number | undefined =>
     deliveryOptions({ sequence: text, sequenceKey: 'k' }).sequence?.number;
   assert.equal(number('1'), 1);
@@ -145,7 +145,7 @@ test('a sequence number counts from 1 up to 2^53 - 1', () => {
   }
 });
 
-test('a sequence belongs to a key: the named one, else the ordering key', () => {
+test('a sequence number needs a sequenceKey, which defaults to the ordering key', () => {
   assert.deepEqual(
     deliveryOptions({ sequence: '2', sequenceKey: 'k', sequenceEpoch: 'e' }, 'other').sequence,
     {
@@ -161,7 +161,7 @@ test('a sequence belongs to a key: the named one, else the ordering key', () => 
   refuses({ sequenceEpoch: 'e' }, 'sequenceEpoch', 'k1');
 });
 
-test('B29: a member of a stream cannot be delayed', () => {
+test('B29: a message with a sequence number cannot be delayed', () => {
   for (const added of [
     { delay: '10' },
     { delay: '0' },
@@ -172,14 +172,14 @@ test('B29: a member of a stream cannot be delayed', () => {
   }
 });
 
-test('an error stays short, whatever the value is', () => {
+test('the error for a very long attribute value stays short', () => {
   assert.throws(
     () => deliveryOptions({ delay: '🚀'.repeat(500) }),
     (error: Error) => error.message.length < 400 && error.message.isWellFormed(),
   );
 });
 
-test('without() leaves the rest as it is, a key named __proto__ too', () => {
+test('without() keeps all other attributes, including __proto__', () => {
   const attributes = JSON.parse('{"__proto__":"x","delay":"60","a":"b"}') as Record<string, string>;
   assert.deepEqual(Object.entries(without(attributes, [ATTRIBUTE.delay])), [
     ['__proto__', 'x'],

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { systemClock } from './clock.ts';
 
-/** Both ends of a connection. */
+/** Returns both ends of a TCP connection. */
 async function connection(t: TestContext): Promise<Readonly<{ near: Socket; far: Socket }>> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -19,11 +19,11 @@ async function connection(t: TestContext): Promise<Readonly<{ near: Socket; far:
   return { near, far };
 }
 
-/** As a machine does that gives this process no processor. */
+/** Blocks the event loop, to simulate a process that gets no CPU time. */
 const keptFor = (milliseconds: number): void =>
   void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
 
-test('an answer that has arrived is read before a timer that fires late', async (t) => {
+test('systemClock handles pending I/O before a timer that fires late', async (t) => {
   const { near, far } = await connection(t);
   const order: string[] = [];
   const answered = once(far, 'data').then(() => order.push('answer'));
@@ -39,10 +39,10 @@ test('an answer that has arrived is read before a timer that fires late', async 
   assert.deepEqual(order, ['answer', 'timer']);
 });
 
-test('a timer that is late is cancelled in between, and one that is not fires as any other', async () => {
+test('a late timer can still be cancelled, and later timers fire normally', async () => {
   const clock = systemClock();
   const cancel = clock.after(20, () => assert.fail('it was cancelled'));
-  // Fires before it, in the same turn.
+  // This cancels the late timer in the same event-loop iteration, before its callback runs.
   setTimeout(() => setImmediate(cancel), 10);
   keptFor(300);
   await new Promise<void>((resolve) => void clock.after(5, resolve));

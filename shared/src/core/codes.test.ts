@@ -1,4 +1,4 @@
-/** The table of codes and the sources say the same, and of codes for what is not valid there are few. */
+/** Checks that the error codes in codes.ts match the codes that the sources use. */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,14 +22,14 @@ before(async () => {
   for (const folder of ['shared/src', 'functions/src', 'appengine/src']) {
     for (const file of await readdir(join(ROOT, folder), { recursive: true })) {
       if (!file.endsWith('.ts') || OTHER.test(file)) continue;
-      // Without comments: an example makes errors of its reader's own.
+      // Strip doc comments, because their examples use a reader's own error codes.
       const text = await readFile(join(ROOT, folder, file), 'utf8');
       sources += text.replace(/^ *\* .*$/gm, '');
     }
   }
 });
 
-test('every error is made with a code of its kind that the table has', () => {
+test('every error in the sources uses a code that codes.ts lists for its class', () => {
   const made = [...sources.matchAll(/new (Config|Permanent|Transient)Error\(\s*'([A-Z_]+)'/g)];
   assert.ok(made.length > 90, `only ${made.length} errors are found in the sources`);
   const unknown = made.filter(([, kind = '', code = '']) => KINDS[kind]?.has(code) !== true);
@@ -46,7 +46,7 @@ test('every error is made with a code of its kind that the table has', () => {
   }
 });
 
-test('every code of the table is one that the sources use', () => {
+test('every code in codes.ts is used in the sources', () => {
   const quoted = new Set([...sources.matchAll(/'([A-Z][A-Z_]+)'/g)].map(([, code]) => code));
   assert.deepEqual(
     [...ALL].filter((code) => !quoted.has(code)),
@@ -54,7 +54,7 @@ test('every code of the table is one that the sources use', () => {
   );
 });
 
-test('what is not valid has one code for options, and few for messages and jobs', () => {
+test('the sources use only the six known INVALID_* codes', () => {
   const codes = [...new Set([...sources.matchAll(/\bINVALID_[A-Z_]+\b/g)].map(([code]) => code))];
   assert.deepEqual(codes.toSorted(), [
     'INVALID_ATTRIBUTE',

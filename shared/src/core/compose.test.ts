@@ -17,7 +17,7 @@ const context: Context = {
   log: silent,
 };
 
-test('runs middleware from the outermost to the innermost, and back', async () => {
+test('compose runs middleware from the outermost to the innermost, and back', async () => {
   const steps: string[] = [];
   const layer =
     (name: string): Middleware =>
@@ -33,7 +33,7 @@ test('runs middleware from the outermost to the innermost, and back', async () =
   assert.deepEqual(steps, ['outer in', 'inner in', 'inner out', 'outer out']);
 });
 
-test('a middleware sees an outcome, never an exception', async () => {
+test('a middleware receives an outcome even if the handler throws', async () => {
   const seen: Outcome[] = [];
   const watch: Middleware =
     (next) =>
@@ -58,13 +58,13 @@ test('a middleware sees an outcome, never an exception', async () => {
   assert.equal(seen[0]?.kind === 'deadLetter' && seen[0].error, permanent);
 });
 
-test('a middleware that throws is an outcome too', async () => {
+test('an error thrown by a middleware becomes a retry outcome', async () => {
   const broken: Middleware = () => async () => Promise.reject(new Error('broken'));
   const outcome = await compose(async () => ack(), [broken])(message, context);
   assert.equal(outcome.kind, 'retry');
 });
 
-test('a handler without a return is not done: the message is retried, with the reason', async () => {
+test('a handler that returns no outcome is retried with NO_OUTCOME', async () => {
   for (const answer of [undefined, null, true, 'ack', {}, { kind: 'done' }]) {
     const handler = compose((async () => answer) as unknown as Handler, []);
     const outcome = await handler(message, context);

@@ -4,7 +4,7 @@ import { contextFor } from './context.ts';
 import { ConfigError } from './errors.ts';
 import { virtualClock } from '../testing/index.ts';
 
-test('what is not said is a minute, a signal that is never aborted and a log that says nothing', async () => {
+test('contextFor defaults to a one-minute deadline and a signal that never aborts', async () => {
   const clock = virtualClock();
   const context = contextFor(clock, { consumer: 'orders' });
   assert.deepEqual([context.consumer, context.source], ['orders', 'orders']);
@@ -13,7 +13,7 @@ test('what is not said is a minute, a signal that is never aborted and a log tha
   assert.deepEqual([context.now(), context.signal.aborted], [clock.now(), false]);
 });
 
-test('given parts are kept', () => {
+test('contextFor keeps the fields that the caller passes', () => {
   const clock = virtualClock();
   const signal = AbortSignal.abort();
   const said = { consumer: 'orders', source: 'sub', deadline: 5, signal, isLastTry: true };
@@ -21,6 +21,6 @@ test('given parts are kept', () => {
   assert.deepEqual(context, said);
 });
 
-test('a context for no consumer is refused', () => {
+test('contextFor rejects an empty consumer name', () => {
   assert.throws(() => contextFor(virtualClock(), { consumer: '' }), ConfigError);
 });

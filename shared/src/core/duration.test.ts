@@ -3,12 +3,12 @@ import test from 'node:test';
 import { type Duration, toMilliseconds } from './duration.ts';
 import { refusal } from '../fixtures/refusal.ts';
 
-test('reads a whole number of each unit', () => {
+test('toMilliseconds parses an integer with each unit', () => {
   const read = ['0s', '1500ms', '30s', '15m', '2h', '8d'].map((text) => toMilliseconds(text as Duration));
   assert.deepEqual(read, [0, 1_500, 30_000, 900_000, 7_200_000, 691_200_000]);
 });
 
-test('refuses everything else, naming the option, the value and what is accepted', () => {
+test('toMilliseconds rejects other strings, naming the option and the expected format', () => {
   for (const text of [
     '',
     '30',
@@ -38,11 +38,11 @@ test('refuses everything else, naming the option, the value and what is accepted
   }
 });
 
-test('refuses a duration that has no exact number of milliseconds', () => {
+test('toMilliseconds rejects a duration beyond the safe integer range', () => {
   assert.equal(toMilliseconds('100000000d'), 8_640_000_000_000_000);
   assert.throws(() => toMilliseconds('999999999999d'), refusal('duration'));
 });
 
-test('refuses a number from JavaScript, whose unit is not known', () => {
+test('toMilliseconds rejects a bare number, which has no unit', () => {
   assert.throws(() => toMilliseconds(30 as unknown as Duration), refusal('duration'));
 });

@@ -20,7 +20,7 @@ test('a cause that the message quotes is not repeated', () => {
   assert.equal(textOf(new Error('call: fetch failed', { cause })), `call: ${textOf(cause)}`);
 });
 
-test('a thrown object shows its message and code, and the values of no other property', () => {
+test('the text of a thrown object includes its message and code, but no other values', () => {
   assert.equal(textOf({ message: 'declined', headers: { authorization: 'secret' } }), 'declined');
   assert.equal(textOf({ status: 402, error: { code: 'card', message: 'declined' } }), '402: card declined');
   assert.equal(textOf([{ message: 'one' }, 'two']), 'one; two');
@@ -28,7 +28,7 @@ test('a thrown object shows its message and code, and the values of no other pro
   assert.deepEqual([undefined, null, 7, 'text'].map(textOf), ['undefined', 'null', '7', 'text']);
 });
 
-test('circular, very long and unreadable chains end', () => {
+test('textOf handles circular, very long and unreadable chains of causes', () => {
   const circular = new Error('one');
   circular.cause = new Error('two', { cause: circular });
   assert.equal(textOf(circular), 'one: two');

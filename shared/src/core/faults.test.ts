@@ -1,5 +1,5 @@
 /**
- * Whose fault a failure is: a message is blamed for nothing but its own, however long the rest is away.
+ * Tests the classification of failures. A message is blamed only for its own errors, however long a dependency is down.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -32,7 +32,7 @@ const answered = (code: unknown): Error =>
   Object.assign(new Error('answered'), { code, details: 'answered', metadata: {} });
 const STATUSES = Array.from({ length: 17 }, (_, status) => status);
 
-test('of all status codes only those about the content are the message’s, at every service', () => {
+test('only gRPC statuses about the content are blamed on the message, for every service', () => {
   const blamed = (translated: (error: unknown) => Error): string[] =>
     STATUSES.filter((status) => faultOf(translated(answered(status))) === 'message').map(
       (status) => `${status} ${codeOf(translated(answered(status)))}`,
@@ -48,14 +48,14 @@ test('of all status codes only those about the content are the message’s, at e
   assert.deepEqual(blamed(unavailable), []);
 });
 
-test('a missing topic is transient as a missing queue is, and both are the deployment’s', () => {
+test('a missing topic or queue is a transient deployment fault that uses no attempt', () => {
   for (const error of [publishError(answered(5), 't'), translate(answered(5), 'q')]) {
     assert.ok(error instanceof TransientError, codeOf(error));
     assert.deepEqual([faultOf(error), countsAsAttempt(error)], ['deployment', false]);
   }
 });
 
-test('an answer over HTTP means what the same answer over gRPC means', () => {
+test('statusOf maps an HTTP status or network error to the matching gRPC status', () => {
   const pairs = [
     [400, 3],
     [401, 16],
@@ -75,7 +75,7 @@ test('an answer over HTTP means what the same answer over gRPC means', () => {
   assert.deepEqual([statusOf(new Error('x')), statusOf(undefined), statusOf('text')], [NaN, NaN, NaN]);
 });
 
-test('a failure is the one of what caused it, and what nothing is known of is the message’s', () => {
+test('faultOf classifies a wrapper by its cause, and blames an unknown error on the message', () => {
   const denied = publishError(answered(7), 't');
   const wrapped = new TransientError('DEAD_LETTER_UNPUBLISHED', 'x', { cause: denied });
   assert.equal(faultOf(wrapped), 'deployment');
@@ -85,7 +85,7 @@ test('a failure is the one of what caused it, and what nothing is known of is th
   assert.equal(faultOf(refused), 'message');
   assert.equal(faultOf(storeUnavailable('x')), 'store');
   assert.equal(faultOf(new ConfigError('PUBLISHER_MISSING', 'x')), 'deployment');
-  // What a handler throws as it came from a client that it called.
+  // Errors that a handler lets through unchanged from its own client.
   assert.deepEqual(
     [14, 7, 503, 'ECONNREFUSED', 3, 5, 4].map((code) => faultOf(answered(code))),
     ['target', 'deployment', 'target', 'target', 'message', 'message', 'message'],
@@ -109,7 +109,7 @@ test('a numeric code is a gRPC status only in an error from a gRPC client', () =
   assert.equal(faultOf(Object.assign(new GoogleError('failed'), { code: 14 })), 'target');
 });
 
-test('contention in a statement of the handler uses no attempt, but an expired transaction does', () => {
+test('database contention in a handler uses no attempt, but an expired transaction does', () => {
   const mongo = (code: number): Error =>
     new MongoServerError({ message: 'failed', code, errorLabels: ['TransientTransactionError'] });
   const deadlock = Object.assign(new Error('deadlock detected'), { code: '40P01', severity: 'ERROR' });
@@ -124,7 +124,7 @@ for (const [what, status] of [
   ['denied', 7],
   ['missing', 5],
 ] as const) {
-  test(`twenty streams whose target is ${what} for ten minutes: an hour later none is blocked, all are out`, async () => {
+  test(`no stream is blocked and every message is published after the target was ${what} for ten minutes`, async () => {
     const clock = virtualClock();
     const streams = orderedDelivery(memoryStreams({ clock }), { clock });
     let isAway = true;

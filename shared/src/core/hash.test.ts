@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { hashOf } from './hash.ts';
 
-test('B08: parts are joined unambiguously', () => {
+test('B08: hashOf gives different hashes for different splits of the same text', () => {
   const names = [
     hashOf('a:b', 'c'),
     hashOf('a', 'b:c'),
@@ -17,17 +17,17 @@ test('B08: parts are joined unambiguously', () => {
   assert.equal(new Set(names).size, names.length);
 });
 
-test('gives 43 characters that Firestore and Cloud Tasks take, whatever the parts are', () => {
+test('hashOf returns 43 characters that are valid in Firestore IDs and task names', () => {
   for (const part of ['', 'orders/42 ü', '日本 🚀', 'x'.repeat(5_000)]) {
     assert.match(hashOf('consumer', part), /^[A-Za-z0-9_-]{43}$/);
   }
 });
 
-test('counts bytes: text and its UTF-8 are the same part', () => {
+test('hashOf treats a string and its UTF-8 bytes as the same part', () => {
   assert.equal(hashOf('Łódź'), hashOf(Buffer.from('Łódź', 'utf8')));
   assert.notEqual(hashOf(new Uint8Array([0xff])), hashOf('\ufffd'));
 });
 
-test('stays the same from version to version: stored names depend on it', () => {
+test('hashOf is stable across releases, because stored names depend on it', () => {
   assert.equal(hashOf('a', 'b'), '-s3eer8erFswEnOrLigvebqwEA8FiDOnuL35-AdB4Uk');
 });

@@ -7,7 +7,7 @@ function lines(options: JsonLogOptions = {}) {
   return { log: jsonLog((line) => written.push(JSON.parse(line)), options), written };
 }
 
-test('one JSON object a line, with the severities of Cloud Logging', () => {
+test("jsonLog writes one JSON object per line, with Cloud Logging's severities", () => {
   const { log, written } = lines();
   log.info('a', { n: 1, absent: undefined });
   log.warn('b');
@@ -19,7 +19,7 @@ test('one JSON object a line, with the severities of Cloud Logging', () => {
   ]);
 });
 
-test('what is for debugging is written on request', () => {
+test('jsonLog writes DEBUG lines only with debug: true', () => {
   const quiet = lines();
   quiet.log.debug?.('a');
   const loud = lines({ debug: true });
@@ -27,7 +27,7 @@ test('what is for debugging is written on request', () => {
   assert.deepEqual([quiet.written, loud.written], [[], [{ severity: 'DEBUG', message: 'a' }]]);
 });
 
-test('trace, span and labels go where Cloud Logging looks for them', () => {
+test("jsonLog writes the trace, span and labels under Cloud Logging's special keys", () => {
   const { log, written } = lines({ projectId: 'p', labels: { consumer: 'orders' } });
   withFields(log, { traceId: 'a1', spanId: 'b2', traceSampled: false }).warn('x', { n: 1 });
   assert.deepEqual(written, [
@@ -43,14 +43,14 @@ test('trace, span and labels go where Cloud Logging looks for them', () => {
   ]);
 });
 
-test('a line’s own fields win over those that every line has', () => {
+test('a log line’s own fields override those from withFields', () => {
   const { log, written } = lines({ debug: true });
   withFields(log, { a: 1, b: 1 }).debug?.('x', { b: 2 });
   assert.deepEqual(written, [{ severity: 'DEBUG', message: 'x', a: 1, b: 2 }]);
   assert.equal(withFields(lines().log, {}).debug, undefined);
 });
 
-test('a line that cannot be written does not throw', () => {
+test('jsonLog does not throw if a line cannot be written', () => {
   const log = jsonLog(() => {
     throw new Error('EPIPE');
   });

@@ -18,7 +18,7 @@ const refuses = (parts: Record<string, unknown>, code: string, text: RegExp): vo
 const many = (count: number): Attributes =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${index}`, 'v']));
 
-test('B27: limits are bytes and not characters', () => {
+test('B27: attribute and ordering key limits count bytes, not characters', () => {
   checkOutgoing(with_({ attributes: { a: 'é'.repeat(512) } }));
   refuses({ attributes: { a: 'é'.repeat(513) } }, 'LIMIT_EXCEEDED', /"a" has 1026 bytes.*1024 bytes/);
   refuses({ attributes: { a: '日'.repeat(342) } }, 'LIMIT_EXCEEDED', /"a" has 1026 bytes.*1024 bytes/);
@@ -29,7 +29,7 @@ test('B27: limits are bytes and not characters', () => {
   refuses({ orderingKey: 'k'.repeat(1_025) }, 'LIMIT_EXCEEDED', /orderingKey has 1025 bytes.*1024 bytes/);
 });
 
-test('B27: data and attributes count together', () => {
+test('B27: the size limit counts data and attributes together', () => {
   checkOutgoing(with_({ data: Buffer.alloc(10_000_000) }));
   checkOutgoing(with_({ data: Buffer.alloc(9_999_998), attributes: { a: 'b' } }));
   refuses(
@@ -42,12 +42,12 @@ test('B27: data and attributes count together', () => {
   assert.equal(messageBytes({ data: Buffer.from('日'), attributes: { ü: 'é' }, orderingKey: 'ł' }), 9);
 });
 
-test('takes a hundred attributes and not one more', () => {
+test('checkOutgoing accepts 100 attributes and rejects 101', () => {
   checkOutgoing(with_({ attributes: many(100) }));
   refuses({ attributes: many(101) }, 'LIMIT_EXCEEDED', /101 attributes.*100/);
 });
 
-test('B50: names the key and the type of a value that is no string', () => {
+test('B50: the error for a non-string attribute names its key and type', () => {
   const values: [unknown, string][] = [
     [1, 'number'],
     [undefined, 'undefined'],
@@ -65,7 +65,7 @@ test('B50: names the key and the type of a value that is no string', () => {
   refuses({ attributes: undefined }, 'INVALID_ATTRIBUTE', /attributes is of type undefined/);
 });
 
-test('B50: takes any bytes as data, and nothing else', () => {
+test('B50: data must be a Buffer or a Uint8Array', () => {
   checkOutgoing(with_({ data: new Uint8Array([1]) }));
   checkOutgoing(with_({ data: Buffer.from([1]) }));
   const values: [unknown, string][] = [
@@ -79,27 +79,27 @@ test('B50: takes any bytes as data, and nothing else', () => {
   }
 });
 
-test('B50: an empty message is refused, one of attributes alone is not', () => {
+test('B50: an empty message is rejected, but a message with only attributes is accepted', () => {
   const data = Buffer.alloc(0);
   refuses({ data }, 'EMPTY_MESSAGE', /neither data nor attributes/);
   refuses({ data, orderingKey: 'k' }, 'EMPTY_MESSAGE', /neither data nor attributes/);
   checkOutgoing(with_({ data, attributes: { type: 'ping' } }));
 });
 
-test('B01: reserved keys are refused in any case, and near misses are not', () => {
+test('B01: attribute keys that start with "goog" are rejected, ignoring case', () => {
   for (const key of ['goog', 'googclient_x', 'GoogFoo', 'GOOGX']) {
     refuses({ attributes: { [key]: 'x' } }, 'RESERVED_ATTRIBUTE', new RegExp(key));
   }
   checkOutgoing(with_({ attributes: { xgoog: 'x', 'go-og': 'x' } }));
 });
 
-test('an ordering key is text', () => {
+test('an ordering key must be a well-formed string', () => {
   refuses({ orderingKey: 7 }, 'INVALID_MESSAGE', /orderingKey/);
   refuses({ orderingKey: '\ud800' }, 'INVALID_MESSAGE', /orderingKey/);
   checkOutgoing(with_({ orderingKey: '' }));
 });
 
-test('a topic has a name', () => {
+test('a topic must be a non-empty string', () => {
   for (const topic of ['', undefined, 7]) refuses({ topic }, 'INVALID_MESSAGE', /topic is/);
 });
 
@@ -109,7 +109,7 @@ test('the ordering key does not count toward the size limit', () => {
   );
 });
 
-test('what is no message at all is refused by its type', () => {
+test('checkTypes rejects a message that is not an object', () => {
   for (const nothing of [undefined, null, 'text', 7]) {
     assert.throws(
       () => checkTypes(nothing as unknown as OutgoingMessage),

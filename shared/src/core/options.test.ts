@@ -41,13 +41,13 @@ const textFor = (options: unknown): string => {
   }
 };
 
-test('options that are right pass, and what is absent or undefined is not judged unless it is needed', () => {
+test('checkOptions accepts valid options, and skips absent options unless they are required', () => {
   assert.equal(textFor({ topic: 't', lease: '1s', tries: 3, retry: { min: '1ms' } }), '');
   assert.equal(textFor({ topic: 't', lease: undefined }), '');
   assert.equal(textFor({}), 'topic is undefined. Expected: a non-empty string.');
 });
 
-test('an unknown name is refused with the nearest, at any depth', () => {
+test('checkOptions rejects an unknown name at any depth and suggests the closest name', () => {
   assert.equal(textFor({ topic: 't', leese: '1s' }), 'Unknown option "leese". Did you mean "lease"?');
   assert.equal(textFor({ topic: 't', LEASE: '1s' }), 'Unknown option "LEASE". Did you mean "lease"?');
   assert.equal(
@@ -61,7 +61,7 @@ test('an unknown name is refused with the nearest, at any depth', () => {
   assert.match(textFor(JSON.parse('{"topic":"t","__proto__":1}')), /^Unknown option "__proto__"/);
 });
 
-test('a wrong value is refused with its path, itself and what is accepted', () => {
+test('the error for an invalid option gives its path, its value and the expected value', () => {
   assert.equal(
     textFor({ topic: 't', lease: 30 }),
     'lease is 30. Expected: a duration such as "30s" (an integer followed by ms, s, m, h or d).',
@@ -75,7 +75,7 @@ test('a wrong value is refused with its path, itself and what is accepted', () =
   );
 });
 
-test('each check takes what it is for, and nothing else', () => {
+test('each option check accepts its own type and rejects the other types', () => {
   const { signal: aborting } = new AbortController();
   const good = [
     [callable, () => 1],
@@ -91,7 +91,7 @@ test('each check takes what it is for, and nothing else', () => {
   for (const [check, value] of good) {
     check('x', value);
     for (const [other, wrong] of good) {
-      // A word is a text as well.
+      // The `oneOf` value is a valid string too, so skip pairs of strings.
       if (other === check || (typeof wrong === 'string' && typeof value === 'string')) continue;
       assert.throws(() => check('x', wrong), {
         name: 'ConfigError',
@@ -103,7 +103,7 @@ test('each check takes what it is for, and nothing else', () => {
   assert.throws(() => listOf(text)('x', ['a', 1]), { message: 'x[1] is 1. Expected: a non-empty string.' });
 });
 
-test('a value is shown shortly, whatever it is, and nothing that an object holds', () => {
+test("a value in an error message is shortened, and an object's contents are never shown", () => {
   class Client {
     readonly password = 'secret';
   }

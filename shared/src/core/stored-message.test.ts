@@ -14,29 +14,29 @@ const message: Message = {
 };
 const plain: Message = { id: '7', data: Buffer.alloc(0), attributes: {}, publishTime: new Date(0) };
 
-test('B25: a message comes back with every byte and every field', () => {
+test('B25: encoding and decoding a message preserves every byte and field', () => {
   const decoded = decodeMessage(encodeMessage(message));
   assert.deepEqual(decoded, message);
   assert.equal(decoded.data.toString('base64'), 'AP/+gMMo');
 });
 
-test('absent fields stay absent, and data may be empty', () => {
+test('decodeMessage keeps absent fields absent and allows empty data', () => {
   const decoded = decodeMessage(encodeMessage(plain));
   assert.deepEqual(decoded, plain);
   assert.deepEqual(Object.keys(decoded).toSorted(), ['attributes', 'data', 'id', 'publishTime']);
 });
 
-test('leaves the delivery attempt out: it belongs to a delivery', () => {
+test('encodeMessage omits deliveryAttempt', () => {
   assert.deepEqual(decodeMessage(encodeMessage({ ...message, deliveryAttempt: 3 })), message);
 });
 
-test('reads from the middle of a larger buffer, as a store may answer', () => {
+test('decodeMessage reads a view into a larger buffer', () => {
   const encoded = encodeMessage(message);
   const padded = Buffer.concat([Buffer.from('xx'), encoded, Buffer.from('yy')]);
   assert.deepEqual(decodeMessage(new Uint8Array(padded).subarray(2, 2 + encoded.length)), message);
 });
 
-test('keeps an attribute called __proto__, and half a surrogate pair', () => {
+test('encoding preserves an attribute named __proto__ and a lone surrogate', () => {
   const attributes = JSON.parse('{"__proto__":"x","half":"\\ud800"}') as Record<string, string>;
   const decoded = decodeMessage(encodeMessage({ ...plain, attributes }));
   assert.deepEqual(Object.entries(decoded.attributes), [
@@ -45,7 +45,7 @@ test('keeps an attribute called __proto__, and half a surrogate pair', () => {
   ]);
 });
 
-test('bytes of another format are a permanent error, never a crash', () => {
+test('decodeMessage rejects any other format with UNREADABLE_MESSAGE', () => {
   const wrap = (json: string): Buffer => {
     const encoded = encodeMessage(plain);
     encoded.writeUInt32BE(json.length, 1);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parseTimestamp } from './timestamp.ts';
 
-test('reads Z and offsets as the same time', () => {
+test('parseTimestamp gives the same instant for Z and equivalent offsets', () => {
   const instant = Date.UTC(2026, 0, 2, 3, 4, 5);
   for (const text of ['2026-01-02T03:04:05Z', '2026-01-02t03:04:05z', '2026-01-02T05:34:05+02:30']) {
     assert.equal(parseTimestamp(text), instant, text);
@@ -10,7 +10,7 @@ test('reads Z and offsets as the same time', () => {
   assert.equal(parseTimestamp('2026-01-01T22:04:05-05:00'), instant);
 });
 
-test('rounds what is finer than a millisecond up, never early', () => {
+test('parseTimestamp rounds fractions of a millisecond up', () => {
   const second = Date.UTC(2026, 0, 2, 3, 4, 5);
   for (const [fraction, milliseconds] of [
     ['.6', 600],
@@ -24,17 +24,17 @@ test('rounds what is finer than a millisecond up, never early', () => {
   }
 });
 
-test('B41: an hour that a zone skips exists with its offset, and is refused without one', () => {
+test('B41: a time in a daylight-saving gap is valid with an offset, and rejected without one', () => {
   assert.equal(parseTimestamp('2026-03-29T02:30:00'), undefined);
   assert.equal(parseTimestamp('2026-03-29T02:30:00+01:00'), Date.UTC(2026, 2, 29, 1, 30));
   assert.equal(parseTimestamp('2026-10-25T02:30:00Z'), Date.UTC(2026, 9, 25, 2, 30));
 });
 
-test('a leap second is the start of the next minute', () => {
+test('a leap second is parsed as the start of the next minute', () => {
   assert.equal(parseTimestamp('2016-12-31T23:59:60Z'), Date.UTC(2017, 0, 1));
 });
 
-test('reads the first and the last year that RFC 3339 can write', () => {
+test('parseTimestamp accepts the years 0001 and 9999', () => {
   assert.equal(parseTimestamp('9999-12-31T23:59:59Z'), Date.UTC(9999, 11, 31, 23, 59, 59));
   assert.equal(
     new Date(parseTimestamp('0001-01-01T00:00:00Z') ?? 0).toISOString(),
@@ -42,7 +42,7 @@ test('reads the first and the last year that RFC 3339 can write', () => {
   );
 });
 
-test('refuses what is not RFC 3339, and days that do not exist', () => {
+test('parseTimestamp rejects other formats and dates that do not exist', () => {
   for (const text of [
     '',
     'now',

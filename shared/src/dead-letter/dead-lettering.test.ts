@@ -46,7 +46,7 @@ const letterOf = async (received: Message, handler?: Handler): Promise<OutgoingM
 const many = (count: number): Attributes =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${index}`, 'v']));
 
-test('B25: a dead letter is the message as it was, with the reason and what it was called', async () => {
+test("B25: a dead letter has the original message, the reason and the message's identity", async () => {
   const letter = await letterOf(message({ delay: '60', name: 'Łódź 日本 🚀' }, { orderingKey: 'k1' }));
   assert.deepEqual(letter, {
     topic: 'dead',
@@ -65,7 +65,7 @@ test('B25: a dead letter is the message as it was, with the reason and what it w
   });
 });
 
-test('a dead letter says whose it is, and one of another consumer says it anew', async () => {
+test('a dead letter names its consumer and source, which a second failure replaces', async () => {
   const first = await letterOf(message());
   assert.deepEqual(
     [first.attributes['deadLetterConsumer'], first.attributes['deadLetterSource']],
@@ -79,7 +79,7 @@ test('a dead letter says whose it is, and one of another consumer says it anew',
   assert.equal(second.attributes['deadLetterSource'], 'projects/p/subscriptions/other');
 });
 
-test('other outcomes pass, and a dead letter that is published is not published again', async () => {
+test('deadLettering passes other outcomes through, and publishes a dead letter only once', async () => {
   const publisher = memoryPublisher();
   assert.deepEqual(await run(publisher, message(), async () => ack()), { kind: 'ack', reason: 'handled' });
   assert.equal((await run(publisher, message(), async () => retry(new Error('x')))).kind, 'retry');
@@ -99,7 +99,7 @@ test('an invalid delivery option never reaches the handler', async () => {
   assert.match(letter.attributes['deadLetterError'] ?? '', /delay is "soon"/);
 });
 
-test('B18: a dead letter that is not published leaves the message where it is', async () => {
+test('B18: the message is retried if its dead letter cannot be published', async () => {
   for (const how of ['refused', 'reply lost'] as const) {
     const publisher = memoryPublisher();
     publisher.failOn(1, how);
@@ -110,13 +110,13 @@ test('B18: a dead letter that is not published leaves the message where it is', 
       'DEAD_LETTER_UNPUBLISHED',
     );
   }
-  // A topic that is gone is permanent for the dead letter, and still not for the message.
+  // Even a permanent failure to publish the dead letter must only retry the message.
   const gone = { publish: async () => Promise.reject(new PermanentError('PUBLISH_REFUSED', 'gone')) };
   const outcome = await compose(failing, [deadLettering(gone, 'dead')])(message(), context);
   assert.equal(outcome.kind, 'retry');
 });
 
-test('B01: reserved attributes stay behind', async () => {
+test('B01: reserved attributes are not copied to a dead letter', async () => {
   const letter = await letterOf(
     message({ googclient_deliveryattempt: '5', GOOG: 'x', '': 'x', tenant: 'a' }),
   );
@@ -131,7 +131,7 @@ test('B01: reserved attributes stay behind', async () => {
   ]);
 });
 
-test('B10: one’s own dedupId and the first hop’s time survive, an old reason does not', async () => {
+test('B10: a dead letter keeps dedupId and originPublishTime, but replaces an old reason', async () => {
   const first = await letterOf(message({ dedupId: 'mine', originPublishTime: '2020-01-01T00:00:00Z' }));
   assert.equal(first.attributes['dedupId'], 'mine');
   assert.equal(first.attributes['originPublishTime'], '2020-01-01T00:00:00Z');
@@ -145,7 +145,7 @@ test('B10: one’s own dedupId and the first hop’s time survive, an old reason
   });
 });
 
-test('the error is cut to 1024 bytes between two characters', async () => {
+test('the error text is truncated to 1024 bytes at a character boundary', async () => {
   const text = `x${'🚀'.repeat(400)}`;
   const letter = await letterOf(message(), async () => Promise.reject(new PermanentError('NO', text)));
   const error = letter.attributes['deadLetterError'] ?? '';
@@ -155,7 +155,7 @@ test('the error is cut to 1024 bytes between two characters', async () => {
   assert.equal(half.attributes['deadLetterError'], 'a\ufffdb');
 });
 
-test('cutText cuts at every place without half a character', () => {
+test('truncation never splits a character, at any byte limit', () => {
   const text = 'aé日🚀z';
   for (let bytes = 0; bytes <= 11; bytes += 1) {
     const cut = cutText(text, bytes);
@@ -165,7 +165,7 @@ test('cutText cuts at every place without half a character', () => {
   assert.equal(cutText(text, 9), 'aé日');
 });
 
-test('without room whose it is goes first, then the error text, the reason last, and the original never', async () => {
+test('at the attribute limit, a dead letter drops the consumer first and the reason last', async () => {
   const kept = async (count: number): Promise<string> => {
     const letter = await letterOf(message(many(count)));
     assert.ok(Object.keys(many(count)).every((key) => letter.attributes[key] === 'v'));
@@ -187,18 +187,18 @@ test('without room whose it is goes first, then the error text, the reason last,
   assert.match(lines.join('\n'), /no room.*"code":"NO","error":"never"/);
 });
 
-test('a message at the size limit goes through', async () => {
+test('a message at the size limit is dead-lettered without added attributes', async () => {
   const letter = await letterOf(message({}, { data: Buffer.alloc(10_000_000) }));
   assert.equal(letter.data.length, 10_000_000);
   assert.deepEqual(letter.attributes, {});
 });
 
-test('an empty message goes through', async () => {
+test('an empty message can be dead-lettered', async () => {
   const letter = await letterOf(message({}, { data: Buffer.alloc(0) }));
   assert.equal(letter.attributes['deadLetterReason'], 'NO');
 });
 
-test('an original that breaks a limit travels whole inside the data', async () => {
+test("a message that violates a Pub/Sub limit is encoded in the dead letter's data", async () => {
   const proto = JSON.parse('{"half":"\\ud800"}') as Attributes;
   for (const received of [
     message({ long: 'x'.repeat(1_025) }),
@@ -215,7 +215,7 @@ test('an original that breaks a limit travels whole inside the data', async () =
   }
 });
 
-test('beyond the size limit the message stays, and the log says why', async () => {
+test('a message over the size limit is retried, and the reason is logged', async () => {
   lines.length = 0;
   const publisher = memoryPublisher();
   const outcome = await run(publisher, message({}, { data: Buffer.alloc(10_000_001) }));
@@ -224,7 +224,7 @@ test('beyond the size limit the message stays, and the log says why', async () =
   assert.match(lines.join('\n'), /The message stays.*LIMIT_EXCEEDED.*10000000 bytes/);
 });
 
-test('what was thrown need not be an Error', async () => {
+test("a dead letter's error can be a plain string", async () => {
   const letter = await letterOf(message(), async () => ({ kind: 'deadLetter', error: 'text' }));
   assert.deepEqual(
     [letter.attributes['deadLetterReason'], letter.attributes['deadLetterError']],
@@ -232,7 +232,7 @@ test('what was thrown need not be an Error', async () => {
   );
 });
 
-test('what was thrown need not have a text: it is dead-lettered all the same, not delivered for ever', async () => {
+test('a message is dead-lettered even if its error cannot be converted to a string', async () => {
   const mute: unknown[] = [
     Object.create(null),
     { toString: () => assert.fail() },
@@ -249,7 +249,7 @@ test('what was thrown need not have a text: it is dead-lettered all the same, no
   }
 });
 
-test('a message at the size limit with an ordering key still becomes a dead letter, and is whole', async () => {
+test('a message at the size limit with an ordering key is dead-lettered unchanged', async () => {
   const data = Buffer.alloc(10_000_000 - 'delay'.length - 'soon'.length, 1);
   const letter = await letterOf(message({ delay: 'soon' }, { data, orderingKey: 'k'.repeat(1_024) }));
   assert.deepEqual(letter.attributes, { delay: 'soon' });

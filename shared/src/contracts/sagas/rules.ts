@@ -25,20 +25,20 @@ const order = defineSaga<Order>('order', { version: 1, deadline: '30m' })
   .pivot('charge', { topic: 'charge', do: body, replyTimeout: '1m', maxAttempts: 2 })
   .retriable('ship', { topic: 'ship', do: body, replyTimeout: '1m' });
 
-/** first, then a, b and c side by side. */
+/** The step `first`, followed by `a`, `b` and `c` in parallel. */
 const groups = defineSaga<Order>('groups', { version: 1 })
   .compensable('first', own('first'))
   .compensableGroup({ a: own('a'), b: own('b'), c: own('c') });
 
 export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): void {
-  describe(`the rules of sagas, ${name}`, () => {
+  describe(`the saga rules, ${name}`, () => {
     let ground: Ground<Tx>;
     before(async () => {
       ground = await start();
     });
     after(() => ground.close());
 
-    /** An order up to where `do step #1` waits. */
+    /** Runs an order until the first `do` command of `step` is waiting for delivery. */
     const upTo = async (step: string) => {
       const id = randomUUID();
       const play = stage(ground, [order]);
@@ -49,7 +49,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
     const effects = async (play: Awaited<ReturnType<typeof upTo>>['play'], id: string) =>
       Promise.all(['credit', 'stock', 'charge', 'ship'].map((step) => play.effect(step, id)));
 
-    test('a saga is completed with each effect once, or compensated with none', async () => {
+    test('a saga either completes with each effect once, or compensates with no effect left', async () => {
       const one = await upTo('credit');
       await one.play.flow();
       assert.deepEqual([await one.state(), await effects(one.play, one.id)], ['completed', [1, 1, 1, 1]]);
@@ -62,7 +62,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       );
     });
 
-    test('S1: a commit that is refused publishes nothing and changes nothing', async () => {
+    test('S1: an orchestrator that fails before its commit publishes nothing and changes nothing', async () => {
       const { id, play } = await upTo('credit');
       await play.deliver('do credit #1');
       const inner = orchestrator(ground.store, [order], { topic: 'saga' });
@@ -85,7 +85,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S2, S2b: the next attempt of a step that is done is answered again, and does nothing', async () => {
+    test('S2, S2b: a retried command for a completed step gets the stored reply and has no effect', async () => {
       const { id, play } = await upTo('credit');
       await play.deliver('do credit #1');
       const lost = play.lose('credit done');
@@ -99,7 +99,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S3: a step whose reply is lost is undone like one that is done', async () => {
+    test('S3: a step whose replies are all lost is compensated', async () => {
       const { id, play, state } = await upTo('stock');
       await play.deliver('do stock #1');
       play.lose('stock done');
@@ -112,7 +112,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S4: an undo that overtakes its do leaves a tombstone, and the late do has no effect', async () => {
+    test('S4: an undo that arrives before its do prevents the late do from taking effect', async () => {
       const { id, play, state } = await upTo('stock');
       const late = play.lose('do stock #1');
       await play.tickUntilSent();
@@ -126,7 +126,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S5: the tick that is being handled sets the next timer, with an arm of its own', async () => {
+    test('S5: handling a timer tick schedules exactly one new timer', async () => {
       const { play } = await upTo('credit');
       play.lose('do credit #1');
       await play.tickUntilSent();
@@ -136,7 +136,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.ok(play.delivered().includes('ship done'));
     });
 
-    test('S5b: a tick that finds nothing due asks for the next one', async () => {
+    test('S5b: a tick that finds nothing due schedules the next tick', async () => {
       const { id, play } = await upTo('credit');
       await ground.pass(1_000);
       await play.deliver('do credit #1');
@@ -150,7 +150,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S6: a late tick of another arm is stale, and times out nothing', async () => {
+    test('S6: a tick from an outdated timer is stale and times out no step', async () => {
       const { id, play } = await upTo('credit');
       play.lose('do credit #1');
       const [first] = play.posted;
@@ -162,7 +162,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S7: the sweep goes on where a tick was lost', async () => {
+    test('S7: the sweep resumes a saga whose timer tick was lost', async () => {
       const { id, play } = await upTo('credit');
       play.lose('do credit #1');
       play.lose('tick 1');
@@ -174,7 +174,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S8: a reply that comes twice, or late, is acknowledged as stale', async () => {
+    test('S8: a repeated or late reply is acknowledged without any effect', async () => {
       const { id, play, state } = await upTo('credit');
       await play.deliver('do credit #1');
       const reply = play.find('credit done');
@@ -187,7 +187,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.equal(await play.copy(reply, { dedupId: randomUUID() }), 'stale', 'it has ended');
     });
 
-    test('S9: a pivot in doubt that never came is withdrawn, and its late do has no effect', async () => {
+    test('S9: an unanswered pivot is withdrawn, and its late command has no effect', async () => {
       const { id, play, state } = await upTo('charge');
       const late = play.lose('do charge #1');
       await play.tickUntilSent();
@@ -200,7 +200,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S9: a pivot in doubt that is done is found to be done, and the saga goes on', async () => {
+    test('S9: if a withdrawn pivot has already committed, the saga completes', async () => {
       const { id, play, state } = await upTo('charge');
       await play.deliver('do charge #1');
       play.lose('charge done');
@@ -209,7 +209,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['completed', [1, 1, 1, 1]]);
     });
 
-    test('S10: after the pivot deadline and cancel have no effect, and ship is repeated', async () => {
+    test('S10: after the pivot, neither the deadline nor cancel stops the remaining steps', async () => {
       const { id, play, state } = await upTo('ship');
       play.lose('do ship #1');
       assert.equal((await ask(play, id)).answer, 'tooLate');
@@ -220,7 +220,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['completed', [1, 1, 1, 1]]);
     });
 
-    test('S11: groups are undone from the last to the first, each as a whole', async () => {
+    test('S11: parallel steps are all undone before the preceding step is undone', async () => {
       const id = randomUUID();
       const play = stage(ground, [groups]);
       play.refusing.add('a');
@@ -244,7 +244,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       for (const step of ['first', 'a', 'b', 'c']) assert.equal(await play.effect(step, id), 0, step);
     });
 
-    test('S12: an undo whose messages are lost is sent again until it is answered', async () => {
+    test('S12: an undo command is resent until its reply arrives', async () => {
       const { id, play, state } = await upTo('charge');
       play.refusing.add('charge');
       await play.deliver('do charge #1');
@@ -259,7 +259,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S13: a refusal of a compensable step is given again, although it would be accepted by now', async () => {
+    test('S13: a compensable step repeats its stored rejection, even if it would now succeed', async () => {
       const { id, play, state } = await upTo('stock');
       play.refusing.add('stock');
       await play.deliver('do stock #1');
@@ -271,7 +271,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S13: a refusal of a retriable step or an undo parks the instance, until it is accepted', async () => {
+    test('S13: a rejected retriable step parks the saga until the step succeeds', async () => {
       const { id, play, state } = await upTo('ship');
       play.refusing.add('ship');
       await play.flow();
@@ -284,7 +284,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['completed', [1, 1, 1, 1]]);
     });
 
-    test('S14: a call that was made by a process that died is made again by its key, and never undone unseen', async () => {
+    test('S14: an external call that crashed is repeated with the same key before it can be withdrawn', async () => {
       const { play, state } = await upTo('charge');
       const charged = new Map<string, number>();
       let isDying = true;
@@ -311,7 +311,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), charged.size], ['completed', 1]);
     });
 
-    test('S15: a process that does not know the version answers retry, and writes nothing', async () => {
+    test("S15: a process without the saga's version retries the event and writes nothing", async () => {
       const { id, play } = await upTo('credit');
       await play.deliver('do credit #1');
       const newer = defineSaga<Order>('order', { version: 2 }).retriable('other', {
@@ -327,7 +327,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1], 'it goes on under its own plan');
     });
 
-    test('S16: cancel says what is certain, and the same each time', async () => {
+    test('S16: repeating a cancel call returns the same result', async () => {
       const { id, play, state } = await upTo('stock');
       const call = randomUUID();
       assert.deepEqual(await ask(play, id, call), { call, answer: 'cancelling' });
@@ -338,7 +338,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.equal((await ask(play, randomUUID())).answer, 'unknown');
     });
 
-    test('S17: a start that comes twice starts once, and with other data is a dead letter', async () => {
+    test('S17: a repeated start creates one saga, and a start with different data is dead-lettered', async () => {
       const { id, play } = await upTo('credit');
       const again = { ...order.start(id, { id }, { topic: 'saga' }) };
       assert.equal(await play.copy(again), 'duplicate');
@@ -349,7 +349,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S17: two replies of a group that arrive together are both counted', async () => {
+    test('S17: concurrent replies from parallel steps are all recorded', async () => {
       const id = randomUUID();
       const play = stage(ground, [groups]);
       play.start(groups, id);
@@ -360,7 +360,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.equal((await play.instance('groups', id)).state, 'completed');
     });
 
-    test('S18: where the record of a done step is lost, the saga is parked and never silently wrong', async () => {
+    test("S18: if a completed step's record is lost, compensation parks the saga until it is settled", async () => {
       const { id, play, state } = await upTo('charge');
       play.refusing.add('charge');
       await ground.forget({ consumer: 'stock', saga: 'order', id, step: 'stock' });
@@ -376,7 +376,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), isParked(await play.instance('order', id))], ['compensated', false]);
     });
 
-    test('S19: the tick of a saga that has ended is acknowledged, and arms nothing', async () => {
+    test('S19: a tick for a finished saga is stale and schedules no timer', async () => {
       const { id, play } = await upTo('credit');
       await play.flow();
       const before = await play.instance('order', id);
@@ -384,7 +384,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await play.instance('order', id), play.posted.length], [before, 0]);
     });
 
-    test('S20: the sweep goes on for a timer that is late, whose tick is stale then', async () => {
+    test('S20: the sweep replaces an overdue timer, whose late tick is then stale', async () => {
       const { play } = await upTo('credit');
       play.lose('do credit #1');
       const late = play.lose('tick 1');
@@ -395,13 +395,13 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(play.waiting(), ['do credit #2']);
     });
 
-    /** An operator's cancel, with the orchestrator at work. */
+    /** Cancels the saga as an operator, and lets the orchestrator handle the request. */
     const ask = async (play: Awaited<ReturnType<typeof upTo>>['play'], id: string, call?: string) => {
       const asked = play.sagas.cancel('order', id, call === undefined ? {} : { call });
       await handleNext(play, asked, 'cancel');
       return ground.until(asked);
     };
-    /** What an operator's call publishes, unless it is answered without. */
+    /** Delivers the message that an operator's call publishes, unless the call settles without publishing. */
     const handleNext = async (
       play: Awaited<ReturnType<typeof upTo>>['play'],
       asked: Promise<unknown>,

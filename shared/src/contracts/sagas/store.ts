@@ -10,13 +10,13 @@ import { anEnded, anInstance, inTransaction } from '../../fixtures/saga-samples.
 export type SagasUnderTest<Tx> = Readonly<{
   store: SagaStore<Tx>;
   inbox: InboxStore<Tx>;
-  /** Writes a record that is not the library's. */
+  /** Writes a record in a format that the library does not recognize. */
   plantUnrecognised?(ref: SagaRef): Promise<void>;
   close(): Promise<void>;
 }>;
 
 export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUnderTest<Tx>>): void {
-  describe(`the contract of a store of sagas, ${name}`, () => {
+  describe(`the saga store contract, ${name}`, () => {
     let subject: SagasUnderTest<Tx>;
     let store: SagaStore<Tx>;
     before(async () => {
@@ -52,7 +52,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       }
     });
 
-    test('an instance that is not there is absent, for each consumer by itself', async () => {
+    test('an instance is absent for an unknown ID or for another consumer', async () => {
       const instance = anInstance();
       await plant(instance);
       const other = { ...instance.ref, consumer: randomUUID() };
@@ -61,7 +61,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal(found.instance, undefined);
     });
 
-    test('what was sent by the commit has the time of the commit, which is not before the read', async () => {
+    test("sentAtMs: 'commit' is stored as the commit time, which is not before the read", async () => {
       const asked = { status: 'doing', attempt: 1, body: '{}', sentAtMs: 'commit', waitMs: 5 } as const;
       const instance = anInstance({ steps: { 'a.b': asked } });
       const before = await inTransaction(subject.inbox, async (transaction) => {
@@ -75,7 +75,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.deepEqual(found, asCommitted(instance, sentAtMs));
     });
 
-    test('what is replaced leaves nothing of itself behind', async () => {
+    test('replacing an instance removes all of its old fields', async () => {
       const instance = anInstance({ reason: 'DEADLINE', failure: { text: 'a bug', times: 1 }, late: true });
       await plant(instance);
       const after = anEnded('completed', { ref: instance.ref, steps: {} });
@@ -83,7 +83,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.deepEqual((await store.read(instance.ref)).instance, after);
     });
 
-    test('S17: of two events at once each sees what the other left', async () => {
+    test('S17: concurrent events on one instance lose no update', async () => {
       const instance = anInstance({ history: [] });
       await plant(instance);
       const add = (event: string): Promise<void> =>
@@ -107,7 +107,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal((await store.read(instance.ref)).instance, undefined);
     });
 
-    test('what is due is found, of its own consumer alone, each shard longest due first, page by page', async () => {
+    test("due pages through one consumer's due instances, oldest first in each shard", async () => {
       const consumer = randomUUID();
       const { nowMs } = await store.read(refOf(consumer));
       const ids: string[] = [];
@@ -123,7 +123,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal((await allDue(consumer, 3_600_000, 10)).length, 0, 'the grace is counted');
     });
 
-    test('what has ended is no longer due', async () => {
+    test('a finished instance is no longer due', async () => {
       const ref = refOf(randomUUID());
       await plant(anInstance({ ref, wakeAtMs: 1_000 }));
       assert.deepEqual(await allDue(ref.consumer, 0, 10), [ref.id]);
@@ -131,7 +131,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.deepEqual(await allDue(ref.consumer, 0, 10), []);
     });
 
-    test('instances are listed by state, saga, version, age and whether they are parked, page by page', async () => {
+    test('list pages through instances filtered by state, saga, version, age and parked status', async () => {
       const consumer = randomUUID();
       const failure = { text: 'a bug', times: 1 };
       const of = (id: string, saga = 'place-order') => ({ ref: { consumer, saga, id } });
@@ -172,7 +172,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal((await listed({})).length, 7);
     });
 
-    test('a record that is not ours is refused whole, and changed by nothing', async (t) => {
+    test('an unrecognised record is rejected with UNREADABLE_SAGA', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('nothing else writes there');
       const ref = refOf(randomUUID());
       await subject.plantUnrecognised(ref);

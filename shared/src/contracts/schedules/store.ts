@@ -10,7 +10,7 @@ import type { DueEntry, TransactionalLedger } from '../../schedules/ledger.ts';
 export type LedgerUnderTest<Transaction> = Readonly<{
   ledger: TransactionalLedger<Transaction>;
   transact<Result>(work: (transaction: Transaction) => Promise<Result>): Promise<Result>;
-  /** Writes an entry that no rule made. */
+  /** Writes an entry in a format that the ledger does not recognize. */
   plantUnrecognised?(id: string): Promise<void>;
   close(): Promise<void>;
 }>;
@@ -53,14 +53,14 @@ export function ledgerContract<Transaction>(
       }
     });
 
-    test('an entry that is not there is absent, and a rule without an entry writes nothing', async () => {
+    test('an unknown entry is absent, and a rule that returns no entry writes nothing', async () => {
       const id = randomUUID();
       const { answer } = await ledger.change(id, (entry) => ({ answer: entry }));
       assert.equal(answer, undefined);
       assert.equal((await ledger.read(id)).entry, undefined);
     });
 
-    test('of sixteen tasks at once exactly one fires', async () => {
+    test('only one of sixteen concurrent tasks fires a schedule', async () => {
       const { id, generation } = await scheduled();
       const answers = await Promise.all(
         Array.from({ length: 16 }, (_, n) =>
@@ -73,7 +73,7 @@ export function ledgerContract<Transaction>(
       assert.equal(answers.filter(({ answer }) => answer === 'fire').length, 1);
     });
 
-    test('a rule that was committed answers the same when it is run again', async () => {
+    test('a committed rule returns the same result when it runs again', async () => {
       const { id, generation } = await scheduled();
       const rule = fire({ generation, token: 'mine', leaseMs: 30_000 });
       assert.equal((await ledger.change(id, rule)).answer, 'fire');
@@ -84,7 +84,7 @@ export function ledgerContract<Transaction>(
       );
     });
 
-    test("a caller's transaction that read what another then changed is run again", async () => {
+    test("a caller's transaction does not overwrite a concurrent change to an entry that it read", async () => {
       const { id, generation } = await scheduled();
       const seen: (string | undefined)[] = [];
       const objects = new Set<unknown>();
@@ -93,7 +93,8 @@ export function ledgerContract<Transaction>(
         objects.add(transaction);
         const { entry } = await ledger.readIn(transaction, id);
         seen.push(entry?.state);
-        // Google's client locks what it reads: there the other one waits, and is not waited for.
+        // Google's client locks the entry that it reads, which blocks the other change. Do not wait for that change
+        // here.
         other ??= ledger.change(id, fire({ generation, token: 't', leaseMs: 30_000 }));
         await Promise.race([other, new Promise((resolve) => setTimeout(resolve, 50))]);
         if (entry?.state === 'scheduled') {
@@ -107,7 +108,7 @@ export function ledgerContract<Transaction>(
       assert.equal(objects.size, 1, 'the transaction object is the same in every run');
     });
 
-    test('what is due is found, of its own consumer alone, each shard longest due first, page by page', async () => {
+    test("due pages through one consumer's due entries, oldest first in each shard", async () => {
       const consumer = randomUUID();
       const ids: string[] = [];
       for (const atMs of [3_000, 1_000, 2_000]) {
@@ -131,7 +132,7 @@ export function ledgerContract<Transaction>(
       assert.equal(await ledger.pending(consumer), 4);
     });
 
-    test('what is no longer pending is neither due nor listed', async () => {
+    test('a delivered entry is neither due nor listed', async () => {
       const { id, generation, ref } = await scheduled({ dueTimeMs: 1_000, atMs: 1_000 });
       const query = { ...ref, prefix: '', limit: 10 };
       assert.equal((await ledger.list(query)).items.length, 1);
@@ -142,7 +143,7 @@ export function ledgerContract<Transaction>(
       assert.deepEqual(await allDue(ref.consumer, 10), []);
     });
 
-    test('what is refused with its message is listed and not due; without it, it is neither', async () => {
+    test('a refused entry is never due, and is listed only if it still has its message', async () => {
       const consumer = randomUUID();
       const past = { dueTimeMs: 1_000, atMs: 1_000 } as const;
       const refOf = (key: string) => ({ consumer, source: 's', key });
@@ -157,7 +158,7 @@ export function ledgerContract<Transaction>(
       assert.deepEqual([await allDue(consumer, 10), await ledger.pending(consumer)], [[], 0]);
     });
 
-    test('pending entries are listed by prefix in the order of keys, before a due time in its order', async () => {
+    test('list filters pending entries by prefix, in key order or, with beforeMs, in due order', async () => {
       const consumer = randomUUID();
       const keys = ['a/2', 'a/1', 'b/1', 'a/10', 'a', 'Łódź 🚀'];
       for (const [index, key] of keys.entries()) {
@@ -183,7 +184,7 @@ export function ledgerContract<Transaction>(
       assert.deepEqual(await all({ prefix: 'none' }), []);
     });
 
-    test('a document that is not ours is refused whole, and found by the sweep as such', async (t) => {
+    test('an unrecognised document is rejected, and defer postpones an entry only at its version', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('no other program writes there');
       const id = randomUUID();
       await subject.plantUnrecognised(id);
@@ -203,7 +204,7 @@ export function ledgerContract<Transaction>(
       await assert.rejects(ledger.change(id, markScheduled({ generation: 'g' })), refusal);
     });
 
-    /** The IDs, page by page. */
+    /** Returns the IDs of all due entries, read page by page. */
     const allDue = async (consumer: string, limit: number): Promise<readonly string[]> =>
       (await allDueOf(consumer, limit)).map(({ id }) => id);
     const allDueOf = async (consumer: string, limit: number): Promise<readonly DueEntry[]> => {

@@ -16,7 +16,7 @@ export function counterContract(name: string, open: () => Promise<OpenedCounters
     const take = (key: string, count: number, id: string = randomUUID(), epoch: string = randomUUID()) =>
       opened.counters.take(key, { id, count, epoch });
 
-    test('numbers of a key begin at 1 and follow each other, under the epoch of the first request', async () => {
+    test("a key's numbers start at 1, are consecutive and keep the first request's epoch", async () => {
       const key = `${randomUUID()} / Łódź`;
       assert.deepEqual(await take(key, 1, 'a', 'first'), { first: 1, epoch: 'first' });
       assert.deepEqual(await take(key, 3, 'b', 'second'), { first: 2, epoch: 'first' });
@@ -24,7 +24,7 @@ export function counterContract(name: string, open: () => Promise<OpenedCounters
       assert.equal((await take(randomUUID(), 1)).first, 1);
     });
 
-    test('B3: a request that comes again gets the numbers that it had, after 49 others', async () => {
+    test('B3: a repeated request gets its original numbers, even after 49 other requests', async () => {
       const key = randomUUID();
       await take(key, 2, 'mine', 'epoch');
       for (let other = 0; other < 49; other += 1) await take(key, 1);
@@ -32,7 +32,7 @@ export function counterContract(name: string, open: () => Promise<OpenedCounters
       assert.equal((await take(key, 1)).first, 52);
     });
 
-    test('requests at the same time share nothing and leave nothing out', async () => {
+    test('concurrent requests get distinct numbers without gaps', async () => {
       const key = randomUUID();
       const ranges = await Promise.all(
         [1, 2, 3, 1, 2].map(async (count) => ({ count, ...(await take(key, count)) })),

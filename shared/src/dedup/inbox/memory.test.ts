@@ -30,7 +30,7 @@ inboxContract('memory', async () => {
   };
 });
 
-test('after a commit whose answer was lost, what the handler wanted after it is called once', async () => {
+test("afterCommit callbacks run once even if the commit's reply was lost", async () => {
   const clock = virtualClock();
   let losses = 1;
   const lossy: Network = async (request, send) => {
@@ -60,7 +60,7 @@ test('after a commit whose answer was lost, what the handler wanted after it is 
   assert.deepEqual(warnings, ['An afterCommit callback failed.: a metric without a reader']);
 });
 
-test('a transaction in memory reads before its first write, and sees what is committed', async () => {
+test('a memoryInbox transaction sees committed values and rejects a read after a write', async () => {
   const store = memoryInbox({ clock: virtualClock() });
   store.put('a', 1);
   const failing = store.transact(async (transaction) => {

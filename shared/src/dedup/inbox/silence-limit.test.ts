@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { virtualClock } from '../../testing/virtual-clock.ts';
 import { withSilenceLimit } from './silence-limit.ts';
 
-test('a client that stays silent is reported as a transaction without an answer', async () => {
+test('a transaction that gets no reply for 15 seconds fails with STORE_UNAVAILABLE', async () => {
   const clock = virtualClock();
   await assert.rejects(clock.until(withSilenceLimit(clock, () => new Promise(() => {}))), {
     code: 'STORE_UNAVAILABLE',
