@@ -17,30 +17,30 @@ async function dueStreams(count: number) {
   return { clock, store };
 }
 
-/** The keys that a pass answers, which ends after `most` of them. */
+/** Runs one pass, stops it after `most` streams, and returns their keys. */
 async function pass(go: ReturnType<typeof pagesInTurn>, most = Infinity): Promise<string[]> {
   const found: string[] = [];
   for await (const { ref } of go(CONSUMER, () => found.length >= most)) found.push(ref.key);
   return found;
 }
 
-test('a pass has every stream once, whatever the pages', async () => {
+test('a sweep pass yields every due stream exactly once across pages', async () => {
   const { store } = await dueStreams(250);
   const found = await pass(pagesInTurn(store, { state: 'due' }));
   assert.deepEqual([found.length, new Set(found).size, found[0], found.at(-1)], [250, 250, 'k000', 'k249']);
 });
 
-test('streams that stay due starve no other: each pass goes on where the last one had to stop', async () => {
+test('each sweep pass resumes where the previous pass stopped, so no due stream starves', async () => {
   const { store } = await dueStreams(250);
   const go = pagesInTurn(store, { state: 'due' });
   const found: string[] = [];
-  // 40 is no page's end: a pass ends in the middle of one.
+  // 40 does not divide the page size, so passes end in the middle of a page.
   for (let round = 0; round < 7; round += 1) found.push(...(await pass(go, 40)));
   assert.equal(new Set(found).size, 250);
   assert.deepEqual(found.slice(250), found.slice(0, 30), 'then it begins again');
 });
 
-test('a pass that began in the middle goes on to what is before, and has nothing twice', async () => {
+test('a sweep pass that resumes in the middle wraps around and yields no stream twice', async () => {
   const { store } = await dueStreams(250);
   const go = pagesInTurn(store, { state: 'due' });
   await pass(go, 130);
@@ -49,7 +49,7 @@ test('a pass that began in the middle goes on to what is before, and has nothing
   assert.equal((await pass(go))[0], 'k000');
 });
 
-test('a stream that is due again has its turn again, also where no pass comes to the end of a page', async () => {
+test('a stream that becomes due again is visited again, even if no pass finishes a page', async () => {
   let time = 0;
   const due = new Map<string, number>();
   const comes = (key: string): void => void due.set(key, (time += 1));
@@ -75,7 +75,7 @@ test('a stream that is due again has its turn again, also where no pass comes to
   assert.deepEqual(turns, [0, 16, 32]);
 });
 
-test('a list that fails in the middle is gone on with', async () => {
+test('after a list call fails, the next sweep pass resumes at the failed page', async () => {
   const { store } = await dueStreams(150);
   let lists = 0;
   const failing: Pick<StreamAdmin, 'list'> = {
@@ -90,7 +90,7 @@ test('a list that fails in the middle is gone on with', async () => {
   assert.equal((await pass(go))[0], 'k100');
 });
 
-test('passes of two consumers have places of their own', async () => {
+test('sweep passes keep a separate position for each consumer', async () => {
   const { store } = await dueStreams(150);
   const go = pagesInTurn(store, { state: 'due' });
   await pass(go, 120);
@@ -98,7 +98,7 @@ test('passes of two consumers have places of their own', async () => {
   assert.equal((await pass(go))[0], 'k120');
 });
 
-test('a slow stream keeps one worker only, and a rejection comes once all have ended', async () => {
+test('a slow stream occupies only one sweep worker, and a failure rejects after all workers end', async () => {
   const { clock, store } = await dueStreams(250);
   const done: string[] = [];
   const work = forEachAtMost(

@@ -12,7 +12,7 @@ function setUp(log: Log = silent) {
   return { clock, queue, tasks: wakeTasks(queue, { consumer: 'c', clock, log }) };
 }
 
-test('many requests for one stream and one second are one task, never before its time', async () => {
+test('wake-up requests for the same stream and second create one task, which is never early', async () => {
   const { clock, queue, tasks } = setUp();
   const now = Math.ceil(clock.now() / 1_000) * 1_000;
   for (const atMs of [now + 1_001, now + 1_999, now + 2_000])
@@ -34,13 +34,13 @@ test('many requests for one stream and one second are one task, never before its
   );
 });
 
-test('what is further away than a task may be comes earlier, and asks again', async () => {
+test("a wake-up beyond the task queue's limit is scheduled 29 days ahead", async () => {
   const { clock, queue, tasks } = setUp();
   await tasks.wake({ source: 's', key: 'k' }, clock.now() + 365 * 86_400_000);
   assert.equal(Math.round(((queue.created[0]?.scheduleTimeMs ?? 0) - clock.now()) / 86_400_000), 29);
 });
 
-test('a queue that refuses costs a line in the log and nothing else', async () => {
+test('wakeTasks logs a warning and does not reject if the queue rejects the task', async () => {
   const warnings: string[] = [];
   const { queue, tasks } = setUp({ ...silent, warn: (text) => void warnings.push(text) });
   queue.failOn(1, 'refused');
@@ -50,7 +50,7 @@ test('a queue that refuses costs a line in the log and nothing else', async () =
   ]);
 });
 
-test('a process that must not end before the tasks are stored can wait for them', async () => {
+test('settled() resolves only after all requested wake-up tasks are stored', async () => {
   const clock = virtualClock();
   let stored = 0;
   const queue = {
@@ -71,7 +71,7 @@ test('a process that must not end before the tasks are stored can wait for them'
   assert.equal(stored, 2);
 });
 
-test('a body that is no wake-up is refused for good', () => {
+test('readWake throws UNREADABLE_WAKE for a body that is not a wake-up', () => {
   for (const body of [
     '',
     'x',

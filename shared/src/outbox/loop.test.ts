@@ -25,11 +25,11 @@ async function passTimes(commitTimes: readonly number[], result: false | undefin
   return times;
 }
 
-test('a commit starts a pass at once, and another in case it was not visible yet', async () => {
+test('a reported commit starts a relay pass at once, and a second pass in case it was not yet visible', async () => {
   assert.deepEqual(await passTimes([500], false), [0, 500, 600, 5_610]);
 });
 
-test('commits during a pass share the next pass', async () => {
+test('commits that are reported during a relay pass share the next pass', async () => {
   assert.deepEqual(await passTimes([1, 2, 3], false), [0, 10, 103, 5_113]);
 });
 

@@ -6,7 +6,7 @@ import { outbox, type SlotOptions } from './outbox.ts';
 
 const message = { topic: 'orders', data: Buffer.from('x'), attributes: {} };
 
-test('refuses a slot whose options are misspelt, and writes no row without order', async () => {
+test('reserve rejects misspelled or invalid slot options and writes no row', async () => {
   const store = memoryOutbox({ clock: virtualClock() });
   const box = outbox(store);
   const cases: readonly (readonly [unknown, RegExp])[] = [
@@ -25,7 +25,7 @@ test('refuses a slot whose options are misspelt, and writes no row without order
   assert.deepEqual(store.rows(), []);
 });
 
-test('refuses what is no transaction of its store', async () => {
+test('reserve rejects a value that is not a transaction of its store', async () => {
   const box = outbox(memoryOutbox({ clock: virtualClock() }));
   for (const [index, wrong] of [undefined, null, 5, 'text', {}].entries()) {
     const refused = { name: 'ConfigError', code: 'INVALID_OPTION', message: /^transaction is / };

@@ -1,4 +1,4 @@
-/** Rows that cannot be read in one page or cannot be published. */
+/** Tests outbox rows that cannot be read in one page or cannot be published. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../core/clock.ts';
@@ -11,7 +11,7 @@ import { relay } from './relay.ts';
 
 const message = (bytes: number) => ({ topic: 'orders', data: Buffer.alloc(bytes), attributes: {} });
 
-test('after a read times out, the next relay reads fewer rows, and so does gap repair', async (t) => {
+test('after a read of large rows times out, the relay and gap repair read fewer rows at a time', async (t) => {
   const memory = memoryOutbox();
   const large = Array.from({ length: 7 }, () => message(1_000_000));
   await memory.transact((tx) => outbox(memory).send(tx, large, { sequenceKey: 'k' }));
@@ -36,7 +36,7 @@ for (const [kind, slot] of [
   ['an unordered', {}],
   ['an ordered', { sequenceKey: 'k' }],
 ] as const) {
-  test(`${kind} row logs outbox_stalled from its fifth failure`, async (t) => {
+  test(`${kind} outbox row logs outbox_stalled from its fifth failure on`, async (t) => {
     let nowMs = 1;
     const clock = { ...systemClock(), now: () => nowMs };
     const [store, log] = [memoryOutbox({ clock }), memoryLog()];

@@ -1,4 +1,4 @@
-/** Rows that a trigger tells of, on virtual time: what is published, by which process, and how often. */
+/** Tests `tailRow` on a virtual clock: which rows it publishes, and how often. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
@@ -25,7 +25,7 @@ function setUp(options: RelayOptions = {}) {
     },
   };
   const relayOf = () => relay(store, publisher, { clock, log: silent, ...options });
-  /** `relays`: the writer publishes what it has committed, if it lives for long enough. */
+  /** With `relays`, the writer gets a relay, so that its `afterCommit` publishes the rows. */
   const commit = async (texts: readonly string[], slot: SlotOptions = {}, relays = true) => {
     const before = new Set(store.rows().map(({ row }) => row.id));
     const box = outbox(store, { clock, ...(relays && { relay: relayOf() }) });
@@ -43,7 +43,7 @@ function setUp(options: RelayOptions = {}) {
   return { clock, store, published, state, relayOf, commit };
 }
 
-test('a row whose writer died after its commit is published when its grace is over, and long before its lease', async () => {
+test("tailRow publishes a crashed writer's row after the grace period, before its lease ends", async () => {
   const { clock, published, relayOf, commit } = setUp();
   const { ids } = await commit(['a']);
   const began = clock.now();
@@ -51,7 +51,7 @@ test('a row whose writer died after its commit is published when its grace is ov
   assert.deepEqual([published, clock.now() - began], [['a'], 500]);
 });
 
-test('a row whose writer lives is left to it, and published once', async () => {
+test('tailRow leaves a row to a live writer, which publishes it once', async () => {
   const { clock, published, state, relayOf, commit } = setUp();
   state.publishMs = 200;
   const { added, ids } = await commit(['a']);
@@ -60,7 +60,7 @@ test('a row whose writer lives is left to it, and published once', async () => {
   assert.deepEqual(published, ['a']);
 });
 
-test('a writer that never publishes is not waited for', async () => {
+test('tailRow does not wait for a writer that has no relay', async () => {
   const { clock, published, relayOf, commit } = setUp();
   const { ids } = await commit(['a'], {}, false);
   const began = clock.now();
@@ -68,7 +68,7 @@ test('a writer that never publishes is not waited for', async () => {
   assert.deepEqual([published, clock.now() - began], [['a'], 0]);
 });
 
-test('an event that comes twice, also at the same time and in another process, publishes once', async () => {
+test('duplicate and concurrent tailRow calls publish a row only once', async () => {
   const { clock, published, state, relayOf, commit } = setUp();
   state.publishMs = 300;
   const { ids } = await commit(['a']);
@@ -80,7 +80,7 @@ test('an event that comes twice, also at the same time and in another process, p
   assert.deepEqual(published, ['a']);
 });
 
-test('rows of a stream are published in their order, whichever event comes first', async () => {
+test("tailRow publishes a stream's rows in order, regardless of the order of the events", async () => {
   const { clock, published, relayOf, commit } = setUp();
   const { ids } = await commit(['a', 'b', 'c'], { sequenceKey: 'k' });
   const relayed = relayOf();
@@ -90,7 +90,7 @@ test('rows of a stream are published in their order, whichever event comes first
   assert.deepEqual(published, ['a', 'b', 'c']);
 });
 
-test('a stream whose writer publishes within the grace is read once more, and left', async () => {
+test('tailRow returns "left" if the writer publishes an ordered row within the grace period', async () => {
   const { clock, published, store, relayOf, commit } = setUp();
   const { added, ids } = await commit(['a'], { sequenceKey: 'k' });
   const outcomes = Promise.all([added.afterCommit(), relayOf().tailRow(ids[0] ?? '')]);
@@ -98,7 +98,7 @@ test('a stream whose writer publishes within the grace is read once more, and le
   assert.deepEqual([published, store.rows()[0]?.state], [['a'], 'sent']);
 });
 
-test('what cannot be published is reported as failed, waits for its time, and is published by a pass', async () => {
+test('tailRow returns "failed" if the publish fails, and a later sweep publishes the row', async () => {
   const { clock, published, state, relayOf, commit } = setUp();
   state.isDown = true;
   const loose = await commit(['a']);
@@ -115,7 +115,7 @@ test('what cannot be published is reported as failed, waits for its time, and is
   assert.deepEqual(published.toSorted(), ['a', 'b']);
 });
 
-test('a row that is gone, or that no trigger tells of, is nothing to do', async () => {
+test('tailRow returns "left" for a missing row and rejects an empty ID', async () => {
   const { clock, published, relayOf } = setUp();
   assert.equal(await clock.until(relayOf().tailRow('no such row')), 'left');
   await assert.rejects(relayOf().tailRow(''), {
@@ -125,7 +125,7 @@ test('a row that is gone, or that no trigger tells of, is nothing to do', async 
   assert.deepEqual(published, []);
 });
 
-test('without a grace a row is published at once, and its writer finds it sent', async () => {
+test('with a grace of 0ms, tailRow publishes at once and afterCommit does not publish again', async () => {
   const { clock, published, relayOf, commit } = setUp({ grace: '0ms' });
   const { added, ids } = await commit(['a']);
   assert.equal(await clock.until(relayOf().tailRow(ids[0] ?? '')), 'sent');

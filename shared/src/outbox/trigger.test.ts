@@ -20,7 +20,7 @@ function setUp() {
   return { asked, relay };
 }
 
-test('an event of a row makes the relay look at it', async () => {
+test('outboxTrigger passes the ID of a created row to relay.tailRow', async () => {
   const { asked, relay } = setUp();
   const row = 'projects/p/databases/(default)/documents/pubsub-guarantees-outbox-rows/r1';
   assert.equal(await outboxTrigger(relay)(eventOf(row)), 'sent');
@@ -29,7 +29,7 @@ test('an event of a row makes the relay look at it', async () => {
   assert.deepEqual(asked, ['r1', 'r2']);
 });
 
-test('an event of another collection or database is refused, and nothing is asked of the store', async () => {
+test('outboxTrigger rejects an event from another collection or database without calling the relay', async () => {
   const { asked, relay } = setUp();
   const created = outboxTrigger(relay, { rows: 'rows' });
   for (const place of [

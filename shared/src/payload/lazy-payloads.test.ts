@@ -6,7 +6,7 @@ import { systemClock } from '../core/clock.ts';
 import { lazyPayloads } from './lazy-payloads.ts';
 import { memoryPayloads } from './memory.ts';
 
-test('a lazy store is loaded by its first call, once for calls at the same time', async () => {
+test('lazyPayloads loads its store once, on the first call, even for concurrent calls', async () => {
   let loads = 0;
   const store = lazyPayloads(async () => {
     loads += 1;
@@ -27,7 +27,7 @@ test('a lazy store is loaded by its first call, once for calls at the same time'
   assert.equal(loads, 1);
 });
 
-test('a lazy store whose load failed is loaded again by the next call', async () => {
+test('lazyPayloads retries a failed load on the next call', async () => {
   let loads = 0;
   const store = lazyPayloads(async () => {
     loads += 1;
@@ -39,7 +39,7 @@ test('a lazy store whose load failed is loaded again by the next call', async ()
   assert.equal(loads, 2);
 });
 
-test('a lazy ledger is loaded by its first call, also after a load that failed, and answers as the ledger does', async () => {
+test('lazyLedger retries a failed load and then delegates every method to the ledger', async () => {
   let loads = 0;
   const memory = memoryLedger({ clock: systemClock() });
   const ledger = lazyLedger(async () => {

@@ -18,7 +18,7 @@ payloadStoreContract('in memory', async () => {
   };
 });
 
-test('a call that fails is not done, or is done without an answer', async () => {
+test('failOn "refused" fails a put without storing, and "reply lost" fails it after storing', async () => {
   const store = memoryPayloads({ clock: virtualClock() });
   const content = Buffer.from('content');
   store.failOn(1, 'refused');

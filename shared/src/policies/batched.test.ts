@@ -1,4 +1,7 @@
-/** Batches on virtual time. tests/src/app/policies.test.ts covers the pull receiver's concurrency and its close. */
+/**
+ * Tests `batched` on a virtual clock. tests/src/app/policies.test.ts covers the pull receiver's concurrency and
+ * shutdown.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PermanentError, TransientError } from '../core/errors.ts';
@@ -43,7 +46,7 @@ function setUp(handle: BatchHandler = async () => ack(), isDeduplicated = false,
   return { clock, batches, outcomes, send };
 }
 
-test('a full batch runs at once, and another runs maxWait after its first message', async () => {
+test('a full batch runs at once, and a partial batch runs maxWait after its first message', async () => {
   const { clock, batches, send } = setUp();
   for (const id of 'abcd') send(id);
   await clock.advance(9_000);
@@ -58,7 +61,7 @@ test('a full batch runs at once, and another runs maxWait after its first messag
   assert.equal(batches.length, 2);
 });
 
-test('no outcome takes effect before the handler ends, and a throw retries only unsettled messages', async () => {
+test('outcomes apply only after the batch handler ends, and a throw retries only unsettled messages', async () => {
   const { promise, reject } = Promise.withResolvers<Outcome>();
   const { clock, outcomes, send } = setUp(([first, second]) => {
     first?.settle(ack());
@@ -105,7 +108,7 @@ test('a failed batch is split until only the bad messages fail', async () => {
   }
 });
 
-test('an outage does not split a batch, and costs three more calls if its error is unknown', async () => {
+test('a recognized outage does not split a batch, and an unrecognized one costs three more calls', async () => {
   const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
   for (const [error, calls] of [
     [refused, 1],
@@ -126,7 +129,7 @@ test('a batch whose handler returns a retry is not split', async () => {
   assert.equal(batches.length, 1);
 });
 
-test('a result that is not an outcome for the whole batch acknowledges nothing', async () => {
+test('an invalid result from a batch handler retries the messages instead of acknowledging them', async () => {
   const forwarded = ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]);
   const mistakes: readonly (readonly [BatchHandler, string])[] = [
     [async () => undefined as never, 'NO_OUTCOME'],
@@ -142,7 +145,7 @@ test('a result that is not an outcome for the whole batch acknowledges nothing',
   }
 });
 
-test('a duplicate never reaches a batch', async () => {
+test('dedup keeps a duplicate message out of the batch', async () => {
   const { clock, batches, outcomes, send } = setUp(undefined, true);
   for (const ids of ['a', 'ab']) {
     for (const id of ids) send(id);
@@ -152,7 +155,7 @@ test('a duplicate never reaches a batch', async () => {
   assert.deepEqual(outcomes, { a: 'duplicate', b: 'handled' });
 });
 
-test('an aborted delivery leaves the open batch and takes its timer with it', async () => {
+test('an aborted delivery is removed from the open batch, and its maxWait timer is canceled', async () => {
   const { clock, batches, outcomes, send } = setUp();
   const stop = new AbortController();
   send('a', { stop: stop.signal });
@@ -167,7 +170,7 @@ test('an aborted delivery leaves the open batch and takes its timer with it', as
   assert.deepEqual(outcomes, { a: 'retry DELIVERY_STOPPED', b: 'handled', c: 'handled' });
 });
 
-test('a near deadline starts the batch early, and aborts it when it passes', async () => {
+test('a near delivery deadline starts the batch early and aborts it at the deadline', async () => {
   const times: number[] = [];
   const { clock, outcomes, send } = setUp(async (_messages, { deadline, signal }) => {
     times.push(clock.monotonic(), deadline);

@@ -22,7 +22,7 @@ import { expire } from './expire.ts';
 const topic = 'projects/p/topics/return';
 const [toDeadLetter, toAck] = [expire({ after: '10m' }), expire({ after: '10m', onExpired: 'ack' })];
 
-test('age counts from the due time, or else the first publish, and never from an assumed time', async () => {
+test('expire counts age from the due time or the first publish, never from an assumed publish time', async () => {
   const { send, ago } = policyConsumer(({ clock }) => ({
     expire: toDeadLetter,
     later: delay(memoryTasks({ clock }), { clock, topic }),
@@ -47,7 +47,7 @@ test('age counts from the due time, or else the first publish, and never from an
     assert.equal(await send('x', parts), expected, JSON.stringify(parts));
 });
 
-test('a duplicate of a completed message stays a duplicate, and a dropped copy completes nothing', async () => {
+test('an old copy of a completed message is a duplicate, and an expired drop is not recorded as done', async () => {
   const { send, ago } = policyConsumer(({ clock }) => ({
     expire: toAck,
     once: dedup(memoryClaims({ clock }), { clock }),
@@ -61,7 +61,7 @@ test('a duplicate of a completed message stays a duplicate, and a dropped copy c
   );
 });
 
-test('the inbox recognises a duplicate before it expires, and keeps no record of an expired message', async () => {
+test('the inbox detects a duplicate before checking expiry, and does not record an expired message', async () => {
   const [clock, publisher] = [virtualClock(), memoryPublisher()];
   const book = inbox(memoryInbox({ clock }), { clock })(async () => ack());
   const handler = guarded(book, { publisher, deadLetterTopic: 'dead', expire: toDeadLetter });
@@ -80,7 +80,7 @@ test('the inbox recognises a duplicate before it expires, and keeps no record of
   assert.equal(publisher.published.length, 1);
 });
 
-test('"ack" drops a message only if its handler cannot have started', async () => {
+test('onExpired "ack" drops a message only if its handler cannot have started', async () => {
   const tasks: Message[] = [];
   const { send, ago, clock, published } = policyConsumer(
     ({ clock }) => {
@@ -105,7 +105,7 @@ test('"ack" drops a message only if its handler cannot have started', async () =
 
 const numbered = (sequence: number) => ({ attributes: { sequenceKey: 'k', sequence: String(sequence) } });
 
-test('expired messages do not block a stream, but a handler error with the same code does', async () => {
+test('an expired message does not block its stream, but a handler error with the code EXPIRED does', async () => {
   const { send, ago, runs, published } = policyConsumer(
     ({ clock }) => ({
       expire: toDeadLetter,
@@ -128,7 +128,7 @@ test('expired messages do not block a stream, but a handler error with the same 
   );
 });
 
-test('a stream does not pass an expired message until its dead letter is confirmed', async () => {
+test('a stream waits at an expired message until its dead letter is published', async () => {
   const { send, ago, runs } = policyConsumer(({ clock }) => ({
     expire: toDeadLetter,
     publisher: { publish: () => Promise.reject(new TransientError('PUBLISH_FAILED', 'down')) },

@@ -23,7 +23,7 @@ const update = (version: number) =>
 
 latestStoreContract('memory', memoryLatest(), setTimeout);
 
-test('a handler keeps its lease by renewal, and the waiting version starts as soon as it ends', async () => {
+test("latest renews a running handler's lease, and starts the waiting version as soon as it ends", async () => {
   const clock = virtualClock();
   const starts: number[] = [];
   const work: Handler = async () => {
@@ -37,7 +37,7 @@ test('a handler keeps its lease by renewal, and the waiting version starts as so
   assert.deepEqual(starts, [0, 10_100]);
 });
 
-test("a forwarded message has the key as its ordering key, in place of the publisher's", async () => {
+test("latest replaces a forwarded message's ordering key with the entity key", async () => {
   const clock = virtualClock();
   const publisher = memoryPublisher();
   const handler = guarded(forward('out'), {
@@ -53,7 +53,7 @@ test("a forwarded message has the key as its ordering key, in place of the publi
   );
 });
 
-test('a different snapshot event with the same time is a conflict, and a copy is a duplicate', async () => {
+test('latest treats a different event with the same time as a conflict, and a copy as a duplicate', async () => {
   class Snapshot {
     readonly exists = true;
   }
@@ -69,7 +69,7 @@ test('a different snapshot event with the same time is a conflict, and a copy is
   assert.deepEqual(ran, ['created']);
 });
 
-test('invalid options are rejected at startup', () => {
+test('latest throws for an invalid store or option', () => {
   for (const [store, options, message] of [
     [memoryClaims(), SELECTORS, /firestoreLatest/],
     [memoryLatest(), { key: 'body:/id' }, /version/],
