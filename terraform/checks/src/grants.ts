@@ -1,6 +1,6 @@
 /**
- * Every right that the modules grant, and to whom. A module that grants one more, or one less, is a finding: least
- * privilege is decided here, not in passing. Roles in braces are those of a `for_each`.
+ * The expected IAM grants of each module. A test fails if a module adds or drops a grant, so every change to privileges
+ * must be made here deliberately. Roles in braces come from a `for_each`.
  */
 export const GRANTS: Readonly<Record<string, readonly string[]>> = {
   'modules/project': [
@@ -17,9 +17,9 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'pubsub_subscription (push): roles/pubsub.subscriber to pubsub_agent',
     'pubsub_subscription (return): roles/pubsub.subscriber to pubsub_agent',
     'project: roles/datastore.user to runtime, under a condition',
-    // The custom role of the republisher: appengine.applications.get and nothing else.
+    // The republisher's custom role, which has only appengine.applications.get.
     'project: ${local.republisher.app_engine_role} to runtime',
-    // Those of Redis, and those of Postgres.
+    // One grant is for the Redis secrets, and one for the Postgres secrets.
     'secret_manager_secret: roles/secretmanager.secretAccessor to runtime',
     'secret_manager_secret: roles/secretmanager.secretAccessor to runtime',
     'project: roles/cloudsql.instanceUser to runtime, under a condition',
@@ -45,7 +45,7 @@ export const GRANTS: Readonly<Record<string, readonly string[]>> = {
     'service_account (caller): roles/iam.serviceAccountUser to runtime',
     'cloud_run_v2_service: roles/run.invoker to caller',
   ],
-  // desk.test.ts says which of these the viewers' account has.
+  // desk.test.ts checks which of these grants the viewers' account has.
   'modules/desk': [
     'project: roles/datastore.viewer to runtime, under a condition',
     'project: roles/datastore.user to runtime, under a condition',

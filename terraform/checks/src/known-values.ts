@@ -1,10 +1,10 @@
 /**
- * What the schema does not know: the values that arguments accept, as far as the modules set them, and the platform's
- * metrics that alerts and the dashboard are about. From the provider's and Cloud Monitoring's documentation
- * (https://cloud.google.com/monitoring/api/metrics_gcp).
+ * Facts that the provider schema lacks: the valid values of the arguments that the modules set, and the platform
+ * metrics that the alerts and the dashboard use. The sources are the documentation of the provider and of Cloud
+ * Monitoring (https://cloud.google.com/monitoring/api/metrics_gcp).
  */
 
-/** By resource type and path of blocks. */
+/** The valid values of each argument, keyed by resource type and block path. */
 export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
   'google_app_engine_service_network_settings.network_settings.ingress_traffic_allowed': [
     'INGRESS_TRAFFIC_ALLOWED_ALL',
@@ -64,7 +64,7 @@ export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
   'google_storage_bucket.public_access_prevention': ['inherited', 'enforced'],
 };
 
-/** What the alerts on jobs may ask for: gauges of the library, as PromQL names them behind the domain of their exporter. */
+/** The library's job gauges that alerts may query, by their PromQL names without the prefix. */
 export const JOB_GAUGES: readonly string[] = ['backlog', 'backlog_mean', 'pick_up_percentile'];
 
 type Metric = Readonly<{
@@ -85,7 +85,7 @@ export const METRICS: Readonly<Record<string, Metric>> = {
     kind: 'DELTA',
     value: 'DISTRIBUTION',
   },
-  // Of every resource that writes lines; here the jobs alone are asked for.
+  // Every resource that logs has this metric, but the modules query it only for scheduler jobs.
   'logging.googleapis.com/log_entry_count': {
     resource: 'cloud_scheduler_job',
     kind: 'DELTA',
@@ -114,7 +114,7 @@ export const METRICS: Readonly<Record<string, Metric>> = {
   },
 };
 
-/** Of the monitored resources (https://cloud.google.com/monitoring/api/resources). */
+/** The labels of each monitored resource type (https://cloud.google.com/monitoring/api/resources). */
 export const LABELS: Readonly<Record<Metric['resource'], readonly string[]>> = {
   pubsub_subscription: ['project_id', 'subscription_id'],
   cloud_tasks_queue: ['project_id', 'location', 'queue_id'],
@@ -122,7 +122,7 @@ export const LABELS: Readonly<Record<Metric['resource'], readonly string[]>> = {
   cloud_run_revision: ['project_id', 'location', 'service_name', 'revision_name', 'configuration_name'],
 };
 
-/** What may be done with a metric of this kind and value type before anything is added up. */
+/** The valid per-series aligners for each metric kind and value type. */
 export const ALIGNERS: Readonly<Record<string, readonly string[]>> = {
   'GAUGE INT64': ['ALIGN_MAX', 'ALIGN_MEAN', 'ALIGN_MIN', 'ALIGN_SUM', 'ALIGN_NEXT_OLDER'],
   'DELTA INT64': ['ALIGN_DELTA', 'ALIGN_RATE', 'ALIGN_SUM', 'ALIGN_MAX'],

@@ -1,10 +1,10 @@
 /**
- * The module guarantee repeats the limits of the module policy, because a caller must see them there. Are they the
- * same, and do the defaults fit each other even before Terraform looks at them?
+ * The guarantee module repeats the policy module's limits, because callers must see them there. This checks that both
+ * declarations are equal, and that the default limits are consistent with each other.
  */
 import type { Module } from './module.ts';
 
-/** A line for each problem. */
+/** Returns one line per problem. */
 export function checkLimits(guarantee: Module, policy: Module): readonly string[] {
   const problems = ['limits', 'service', 'dedup', 'order', 'saga'].flatMap((name) => {
     const [own, checked] = [guarantee, policy].map((module) => normal(module.variables.get(name)?.['type']));

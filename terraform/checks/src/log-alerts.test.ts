@@ -1,6 +1,6 @@
 /**
- * Alerts on lines of the log: each is passed by the line that the code writes, as Cloud Logging keeps it, and by no
- * other line.
+ * Tests that each log-based alert matches the entry that the code really logs, in Cloud Logging's format, and no
+ * unrelated entry.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -21,7 +21,7 @@ import { terraform } from './terraform.ts';
 const ROOT = new URL('../../../', import.meta.url);
 
 type Made = (...given: unknown[]) => unknown;
-/** By its place: the workspaces of what is deployed are no dependencies of the checks. */
+/** Imports by path, because the deployed workspaces are not dependencies of this one. */
 const imported = async <Exports = Record<string, Made>>(path: string): Promise<Exports> =>
   (await import(new URL(path, ROOT).href)) as Exports;
 
@@ -87,7 +87,7 @@ const onCloudRun = (service: string): JsonObject => ({
 });
 const onAppEngine = (service: string): JsonObject => ({ type: 'gae_app', labels: { module_id: service } });
 
-/** Each line that a service writes, as a log entry. */
+/** Runs `write` and converts its log lines to Cloud Logging entries. */
 async function entriesOf(resource: JsonObject, write: (log: unknown) => unknown): Promise<readonly Json[]> {
   const lines: string[] = [];
   await write(jsonLog?.((line: unknown) => lines.push(String(line)), { labels: { function: 'fifo' } }));
@@ -100,13 +100,13 @@ async function entriesOf(resource: JsonObject, write: (log: unknown) => unknown)
 }
 
 const ref = { consumer: 'ledger-fifo', source: 's', key: 'k' };
-/** A number that failed for good, under `onPoison`. */
+/** Logs a poison message under the given `onPoison` setting. */
 const poison = (onPoison: 'block' | 'skip') => (log: unknown) => {
   const verdict = { attempts: 10, isPoison: true, failure: { error: new Error('no') } };
   const ended = { kind: onPoison === 'skip' ? 'skipped' : 'failed', entry: { number: 7 }, verdict };
   return reportEvents({ onPoison }, { log }, ref, { ended, takesOver: false, unknownStale: [] });
 };
-/** The fifth timeout in a row, none of which used an attempt. */
+/** Logs a message's fifth consecutive timeout. None of the timeouts counted as an attempt. */
 const timedOut = (log: unknown) => {
   const verdict = { attempts: 0, uncounted: 5, isPoison: false, failure: { error: new Error('late') } };
   const ended = { kind: 'failed', entry: { number: 7 }, verdict };
@@ -124,14 +124,14 @@ const oldGap = (log: unknown) => {
   return streamSweep(policy, never)(never)(context);
 };
 
-/** A pass over one row whose publish ends so. */
+/** Runs a relay pass over one outbox row whose publish fails as `how` specifies. */
 const passed = (how: string, slot?: object) => async (log: unknown) => {
   const { failing, add, relayOf } = world();
   failing.set('bad', [how]);
   await add('bad', slot);
   await relayOf({ log }).sweep({ signal: new AbortController().signal });
 };
-/** A pass over a row that a delivery of the inbox left behind, and that no topic takes. */
+/** Runs a relay pass over an unpublished inbox row whose publish fails permanently. */
 const leftBehind = async (log: unknown) => {
   const { failing, store, relayOf } = world();
   failing.set('bad', ['permanent']);
@@ -141,7 +141,7 @@ const leftBehind = async (log: unknown) => {
   await relayOf({ log }).sweep({ signal: new AbortController().signal });
 };
 
-/** A saga whose only step, which must succeed in the end, is refused; or one whose timer has not come. */
+/** Logs a saga that is parked because its retriable step is rejected, or a saga whose lost timer the sweep replaces. */
 const sagaLine = (what: 'parked' | 'woken') => async (log: unknown) => {
   const clock = virtualClock();
   const ports = { clock, publisher: { publish: async () => '1' } };
@@ -171,7 +171,7 @@ const sagaLine = (what: 'parked' | 'woken') => async (log: unknown) => {
 
 const OIDC = { audiences: ['https://republisher.example'], serviceAccounts: ['caller@p.example'] };
 const QUEUE = { 'X-AppEngine-QueueName': 'delay' };
-/** A task for a topic that is not on the list, over HTTP, to a republisher that takes either proof of its callers. */
+/** Sends a task for a disallowed topic to a republisher that accepts both App Engine headers and OIDC tokens. */
 const task =
   (headers: Readonly<Record<string, string>>, keys = async () => ({ certificates: {}, maxAgeMs: 0 })) =>
   async (log: unknown) => {
@@ -214,7 +214,7 @@ const filtersOf = (resources: readonly Planned[]): ReadonlyMap<string, string> =
       )
       .filter(([, filter]) => filter !== ''),
   );
-/** The plan with all that is made on request. */
+/** The "redis" plan has every optional feature enabled. */
 const filters = filtersOf((await readPlan('redis')).resources);
 const alertsOf = async (
   resource: JsonObject,
@@ -238,7 +238,7 @@ const EVERYWHERE = [
   'subscribers',
   'sweep_failures',
 ];
-test('those of the outbox and of sagas are there only where a sweep relays one, and an orchestrator is', async () => {
+test('the outbox, saga and job alerts are planned only if those features are enabled', async () => {
   assert.deepEqual(
     [...filters.keys()].toSorted(),
     [...EVERYWHERE, 'dead_jobs', 'outbox', 'parked', 'stored'].toSorted(),
@@ -247,7 +247,7 @@ test('those of the outbox and of sagas are there only where a sweep relays one, 
   assert.deepEqual([...without.keys()].toSorted(), EVERYWHERE);
 });
 
-/** As a process refuses what does not fit beside what it has. */
+/** Logs a request that is rejected because too many bytes are in flight. */
 const full = async (log: unknown) => {
   const room = bytesInFlight({ limit: 1, clock: virtualClock(), log, capability: 'delivery' });
   await room.during(async () => {
@@ -256,18 +256,21 @@ const full = async (log: unknown) => {
   });
 };
 
-test('bytes that do not fit the memory raise an alert, of functions and of the republisher', async () => {
+test('a memory_full log line raises an alert for functions and for the republisher', async () => {
   for (const service of ['orders-once', 'reminders', 'ledger-fifo', 'payments-pipe'])
     assert.deepEqual(await alertsOf(onCloudRun(service), full), ['memory']);
   assert.deepEqual(await alertsOf(onAppEngine('default'), full), ['republisher_memory']);
   assert.deepEqual(await alertsOf(onAppEngine('shop'), full), []);
 });
 
-/** As the documents of Cloud Scheduler and of the audit log have them: no process of ours writes them. */
+/**
+ * Returns the alerts that an entry matches. Google writes these entries, so the tests follow the formats in the Cloud
+ * Scheduler and audit log documentation.
+ */
 const passing = (entry: Json): readonly string[] =>
   [...filters].filter(([, filter]) => passesLogFilter(filter, entry)).map(([name]) => name);
 
-test('a sweep that fails, or cannot be called, raises an alert; one that runs, and the job of another team, raise none', () => {
+test('a failed sweep job raises an alert, but a successful sweep or an unrelated job does not', () => {
   const line = (job: string, severity: string): Json => ({
     severity,
     resource: { type: 'cloud_scheduler_job', labels: { job_id: job, location: 'europe-west1' } },
@@ -298,12 +301,12 @@ test('a change of the App Engine application raises an alert', () => {
   assert.deepEqual(passing(change('google.appengine.v1.Versions.CreateVersion')), []);
 });
 
-test('a blocked stream raises an alert, in every function with streams', async () => {
+test('a blocked stream raises an alert in fifo and pipeline functions', async () => {
   for (const service of ['ledger-fifo', 'payments-pipe'])
     assert.deepEqual(await alertsOf(onCloudRun(service), poison('block')), ['blocked']);
 });
 
-test('a subscriber that needs an operator raises an alert wherever it runs, and a function does not raise it', async () => {
+test('the subscribers alert matches operator events from user programs, but not from functions', async () => {
   const ofStack = filtersOf((await readPlan('stack')).resources);
   for (const line of [poison('block'), oldGap, passed('permanent'), sagaLine('parked')]) {
     assert.deepEqual(await alertsOf({ type: 'k8s_container' }, line, ofStack), ['subscribers']);
@@ -334,12 +337,12 @@ test('an old gap raises an alert', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), oldGap), ['gaps']);
 });
 
-test('a stream that goes on, and a service of another team, raise no alert', async () => {
+test('the blocked alert ignores a skipped poison message and a function without streams', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), poison('skip')), []);
   assert.deepEqual(await alertsOf(onCloudRun('reminders'), poison('block')), []);
 });
 
-test('a row of the outbox that can never be published raises an alert, in every function that relays, and no other', async () => {
+test('a permanently failed outbox row raises an alert only in functions that relay an outbox', async () => {
   for (const write of [passed('permanent', { sequenceKey: 'k' }), passed('permanent'), leftBehind]) {
     for (const service of ['ledger-fifo', 'orders-once', 'order-sagas'])
       assert.deepEqual(await alertsOf(onCloudRun(service), write), ['outbox']);
@@ -347,12 +350,12 @@ test('a row of the outbox that can never be published raises an alert, in every 
   }
 });
 
-test('a row of the outbox that is tried again raises no alert', async () => {
+test('a transient outbox publish failure raises no alert', async () => {
   for (const slot of [{ sequenceKey: 'k' }, undefined])
     assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), passed('refused', slot)), []);
 });
 
-test('a saga that waits for an operator raises an alert, and one whose timer was late raises none', async () => {
+test('a parked saga raises an alert, but a replaced timer does not', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('order-sagas'), sagaLine('parked')), ['parked']);
   assert.deepEqual(await alertsOf(onCloudRun('order-sagas'), sagaLine('woken')), []);
   assert.deepEqual(await alertsOf(onCloudRun('payments-pipe'), sagaLine('parked')), []);
@@ -362,15 +365,15 @@ const badProof = { Authorization: 'Bearer a.b.c' };
 const signed = `Bearer ${Buffer.from('{"alg":"RS256","kid":"k"}').toString('base64url')}.e30.e30`;
 const noKeys = async () => Promise.reject(new Error('no network'));
 
-test('a task for a topic that is not on the list, and a proof that is refused, raise an alert on App Engine', async () => {
-  // Where the plan makes the app, its first service is the default one.
+test('a task for a disallowed topic, or with an invalid token, raises an alert on App Engine', async () => {
+  // If the plan creates the App Engine app, the republisher is its default service.
   assert.deepEqual(await alertsOf(onAppEngine('default'), task(QUEUE)), ['refused']);
   assert.deepEqual(await alertsOf(onAppEngine('default'), task(badProof)), ['refused']);
   const named = filtersOf((await readPlan('complete')).resources);
   assert.deepEqual(await alertsOf(onAppEngine('republisher'), task(QUEUE), named), ['refused']);
 });
 
-test('a stranger without a proof, keys that cannot be read, and another service, raise no alert', async () => {
+test('an anonymous request, a key fetch failure or an unrelated service raises no republisher alert', async () => {
   assert.deepEqual(await alertsOf(onAppEngine('default'), task({})), []);
   assert.deepEqual(await alertsOf(onAppEngine('default'), task({ Authorization: signed }, noKeys)), []);
   for (const resource of [onAppEngine('shop'), onCloudRun('default'), onCloudRun('republisher')])
@@ -378,7 +381,7 @@ test('a stranger without a proof, keys that cannot be read, and another service,
 });
 
 const there = await terraform();
-test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud alike', {
+test('a republisher on Cloud Run gets the same alerts from Terraform and from the gcloud script', {
   skip: needsProvider.skip,
 }, async () => {
   try {
@@ -434,6 +437,6 @@ test('on Cloud Run the republisher raises alerts too, by Terraform and by gcloud
   }
 });
 
-test('a filter that is not understood is an error, not a pass', () => {
+test('passesLogFilter throws for unsupported filter syntax', () => {
   assert.throws(() => passesLogFilter('severity >= ERROR', {}), /not understood/);
 });

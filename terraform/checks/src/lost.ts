@@ -1,17 +1,19 @@
-/** Reads what `terraform show -json` prints. The loss check is the one that `pubsub-guarantees deploy` runs. */
+/**
+ * Reads the changes in the output of `terraform show -json`. It uses the same loss check as `pubsub-guarantees deploy`.
+ */
 
 type Change = Readonly<{ address: string; change: Readonly<{ actions: readonly string[] }> }>;
 export type ShownPlan = Readonly<{ resource_changes?: readonly Change[] }>;
 
-// By path, because the emulator package does not export it.
+// Imported by path, because the emulator package does not export it.
 const { findLosses } = (await import(
   new URL('../../../emulator/src/commands/deploy/plan.ts', import.meta.url).href
 )) as Readonly<{ findLosses: (plan: ShownPlan) => readonly Readonly<{ problem: string }>[] }>;
 
-/** A line for each change that could lose messages. */
+/** Returns one line for each change that could lose messages. */
 export const lost = (plan: ShownPlan): readonly string[] => findLosses(plan).map(({ problem }) => problem);
 
-/** A line for each resource that a plan changes: `delete+create ADDRESS`. */
+/** Returns one line for each changed resource, such as `delete+create ADDRESS`. */
 export const actionsOf = ({ resource_changes: changes = [] }: ShownPlan): readonly string[] =>
   changes
     .filter(({ change: { actions } }) => actions.join() !== 'no-op')

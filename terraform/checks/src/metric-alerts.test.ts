@@ -1,10 +1,13 @@
-/** Alerts on metrics: each opens for what it is about, and for nothing else. */
+/** Tests that each metric alert fires for its own condition and for no other. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Planned, readPlan } from './plans.ts';
 import { opens, type Series } from './series.ts';
 
-/** Its metrics are those of the library. By its place: the workspaces of what is deployed are no dependencies of the checks. */
+/**
+ * The library's gauge definitions. They are imported by path, because the library is not a dependency of this
+ * workspace.
+ */
 const { GAUGES } = (await import(
   new URL('../../../shared/src/telemetry/definitions.ts', import.meta.url).href
 )) as { GAUGES: Readonly<Record<string, Readonly<{ name: string }>>> };
@@ -15,12 +18,12 @@ const alertsOf = (resources: readonly Planned[]): readonly Planned[] =>
       type === 'google_monitoring_alert_policy' && !JSON.stringify(values).includes('condition_matched_log'),
   );
 const alerts = alertsOf((await readPlan('complete')).resources);
-/** The plan with all that is made on request. */
+/** The job alerts come from the "redis" plan, which has every optional feature enabled. */
 const ofJobs = alertsOf((await readPlan('redis')).resources).filter(({ address }) =>
   address.includes('.jobs['),
 );
 
-/** The alerts that open, by their own names. */
+/** Returns the names of the alerts that fire for these time series. */
 const opened = (...series: Series[]): readonly string[] => openedOf(alerts, series);
 const openedOf = (some: readonly Planned[], series: readonly Series[]): readonly string[] =>
   some
@@ -56,7 +59,7 @@ const job = (points: Series['points'], severity = 'INFO'): Series => ({
 });
 
 for (const code of ['unavailable', 'aborted', 'permission_denied', 'not_found', 'deadline_exceeded']) {
-  test(`a republisher that answers ${code} for five minutes raises an alert, and for two it raises none`, () => {
+  test(`task attempts that fail with ${code} raise an alert after five minutes, but not after two`, () => {
     const fails = (count: number): Series => queue('task_attempt_count', minutes(count, 2), code);
     assert.deepEqual(opened(fails(5)), ['attempts[delay-a]']);
     assert.deepEqual(opened(fails(2)), []);
@@ -64,18 +67,18 @@ for (const code of ['unavailable', 'aborted', 'permission_denied', 'not_found', 
   });
 }
 
-test('a republisher that answers well opens no alert', () => {
+test('successful task attempts raise no alert', () => {
   assert.deepEqual(opened(queue('task_attempt_count', minutes(9, 500), 'ok')), []);
 });
 
-test('a queue that grows beyond what is expected, and one that is late, raise an alert', () => {
+test('a queue raises an alert if its depth or its dispatch delay exceeds the threshold', () => {
   assert.deepEqual(opened(queue('depth', minutes(5, 100_001))), ['depth[delay-a]']);
   assert.deepEqual(opened(queue('depth', minutes(5, 99_999))), []);
   assert.deepEqual(opened(queue('task_attempt_delays', minutes(5, 60_001))), ['lateness[delay-a]']);
   assert.deepEqual(opened(queue('task_attempt_delays', minutes(5, 900))), []);
 });
 
-test('a job that stops running raises an alert after fifteen minutes, and one that fails is not missed', () => {
+test('a sweep job that logs nothing for fifteen minutes raises the sweep_absent alert', () => {
   const stopped = (ago: number): Series => job([...minutes(30, 1), ...minutes(ago, 0).map(() => undefined)]);
   assert.deepEqual(opened(stopped(15)), ['sweep_absent[reminders-sweep]']);
   assert.deepEqual(opened(stopped(14)), []);
@@ -85,14 +88,14 @@ test('a job that stops running raises an alert after fifteen minutes, and one th
   );
 });
 
-test('an old backlog and dead letters each raise an alert of their own', () => {
+test('an old backlog and a dead letter raise separate alerts', () => {
   const old = subscription('oldest_unacked_message_age', 'reminders-push', minutes(2, 601));
   assert.deepEqual(opened(old), ['backlog[reminders]']);
   const dead = subscription('num_undelivered_messages', 'republisher-dead-letters', [1]);
   assert.deepEqual(opened(dead), ['dead_letters[republisher]']);
 });
 
-/** What one worker says, each minute. */
+/** One worker's gauge, with one point per minute. */
 const worker = (
   gauge: 'jobBacklog' | 'meanJobBacklog' | 'jobPickUpP95',
   points: Series['points'],
@@ -102,14 +105,14 @@ const worker = (
   labels: {},
   points,
 });
-/** Every worker takes all of them. */
+/** Returns all three gauges, because every worker reports all of them. */
 const jobs = (mean: Series['points'], pickUp: Series['points'], backlog = mean): readonly Series[] => [
   worker('meanJobBacklog', mean),
   worker('jobPickUpP95', pickUp),
   worker('jobBacklog', backlog),
 ];
 
-test('a mean backlog of more than 100 jobs, and a pick-up of more than 5 s, raise an alert each, and at their limits none', () => {
+test('job alerts fire above a mean backlog of 100 jobs or a pick-up time of 5 s, but not at those limits', () => {
   assert.deepEqual(openedOf(ofJobs, jobs(minutes(20, 100), minutes(20, 5))), []);
   assert.deepEqual(openedOf(ofJobs, jobs(minutes(20, 101), minutes(20, 5))), ['jobs[backlog]']);
   assert.deepEqual(openedOf(ofJobs, jobs(minutes(20, 100), minutes(20, 5.1))), ['jobs[pick_up]']);
@@ -117,14 +120,14 @@ test('a mean backlog of more than 100 jobs, and a pick-up of more than 5 s, rais
   assert.deepEqual(openedOf(ofJobs, jobs(one, minutes(20, 0))), [], 'of one minute');
 });
 
-test('one worker of several is enough for the alerts on jobs, and one that has ended keeps none open', () => {
+test('one slow worker among several raises the job alerts, and a stopped worker does not keep them open', () => {
   const [calm, late] = [jobs(minutes(20, 3), minutes(20, 1)), jobs(minutes(20, 101), minutes(20, 9))];
   assert.deepEqual(openedOf(ofJobs, [...calm, ...late]), ['jobs[backlog]', 'jobs[pick_up]']);
   const gone = [...minutes(10, 101), ...minutes(10, 0).map(() => undefined)];
   assert.deepEqual(openedOf(ofJobs, [...calm, ...jobs(gone, gone)]), []);
 });
 
-test('workers that have all ended raise an alert after fifteen minutes, also where none has ever been', () => {
+test('the absence alert fires if no job worker has reported for fifteen minutes, or ever', () => {
   const stopped = (ago: number): readonly Series[] => {
     const points = [...minutes(30, 1), ...minutes(ago, 0).map(() => undefined)];
     return jobs(points, points);
@@ -134,7 +137,7 @@ test('workers that have all ended raise an alert after fifteen minutes, also whe
   assert.deepEqual(openedOf(ofJobs, [queue('depth', minutes(20, 1))]), ['jobs[absent]']);
 });
 
-test('every alert on a metric has a case here', () => {
+test('every planned metric alert is covered by a test in this file', () => {
   const kinds = (some: readonly Planned[]): ReadonlySet<string> =>
     new Set(some.map(({ address }) => /alert_policy\.(\w+)\[/.exec(address)?.[1] ?? address));
   assert.deepEqual(

@@ -1,6 +1,4 @@
-/**
- * A folder of `.tf` files as data: blocks and arguments as hcl2json writes them, expressions as texts with `${…}`.
- */
+/** Parses a folder of `.tf` files with hcl2json. Expressions are represented as strings with `${…}`. */
 import { parse } from '@cdktf/hcl2json';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +9,7 @@ export type JsonObject = Readonly<{ [name: string]: Json }>;
 export type Resource = Readonly<{ kind: 'resource' | 'data'; type: string; name: string; body: JsonObject }>;
 
 export type Module = Readonly<{
-  /** As in messages. */
+  /** The name that error messages use. */
   name: string;
   folder: string;
   resources: readonly Resource[];
@@ -22,7 +20,7 @@ export type Module = Readonly<{
   checks: ReadonlyMap<string, JsonObject>;
 }>;
 
-/** By text: the parser is slow, and a planted defect changes one file of a module. */
+/** Parse results are cached by file content, because the parser is slow and a planted defect changes only one file. */
 const parsedTexts = new Map<string, Promise<JsonObject>>();
 function parseOnce(file: string, text: string): Promise<JsonObject> {
   const parsed = parsedTexts.get(text) ?? (parse(file, text) as Promise<JsonObject>);
@@ -30,7 +28,7 @@ function parseOnce(file: string, text: string): Promise<JsonObject> {
   return parsed;
 }
 
-/** Rejects for text that is not HCL. */
+/** Rejects if a file is not valid HCL. */
 export async function readModule(folder: string, name: string): Promise<Module> {
   const files = (await readdir(folder)).filter((file) => file.endsWith('.tf')).toSorted();
   const parsed = await Promise.all(
@@ -82,7 +80,7 @@ export async function readModules(terraform: string): Promise<ReadonlyMap<string
 
 const body = (value: Json): JsonObject => objectOf(listOf(value)[0]);
 
-/** A text as it is, and everything else as JSON. */
+/** Returns a string unchanged, and any other value as JSON. */
 export const textOf = (value: Json | undefined): string =>
   typeof value === 'string' ? value : value === undefined ? '' : JSON.stringify(value);
 
@@ -94,7 +92,7 @@ export const objectOf = (value: Json | undefined): JsonObject => (isObject(value
 export const listOf = (value: Json | undefined): readonly Json[] =>
   value === undefined || value === null ? [] : Array.isArray(value) ? value : [value as Json];
 
-/** Blocks of this name, those made by `dynamic` included. */
+/** Returns the nested blocks with this name, including `dynamic` blocks. */
 export function blocksOf(of: JsonObject, name: string): readonly JsonObject[] {
   const dynamic = listOf(objectOf(of['dynamic'])[name]).flatMap((block) =>
     listOf(objectOf(block)['content']),

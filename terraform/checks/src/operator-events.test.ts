@@ -13,7 +13,9 @@ import { readPlan } from './plans.ts';
 
 const ROOT = new URL('../../../', import.meta.url);
 
-/** Warnings that need an operator. Every error does, unless it is in `NEEDS_NO_ALERT`. */
+/**
+ * The warning events that need an operator. Every error event needs an operator too, unless it is in `NEEDS_NO_ALERT`.
+ */
 const WARNINGS = ['order_gap_old', 'saga_parked', 'outbox_stalled', 'outbox_relay_failed'];
 
 const NEEDS_NO_ALERT: Readonly<Record<string, string>> = {
@@ -51,7 +53,7 @@ const alertsOfPlan = async (name: string) =>
 
 const OWN_PROGRAM = { type: 'k8s_container' };
 
-test('the exceptions name only errors that the reference lists', () => {
+test('every event in NEEDS_NO_ALERT is listed as an error in the reference', () => {
   assert.deepEqual(
     Object.keys(NEEDS_NO_ALERT).filter((event) => !errors.includes(event)),
     [],
@@ -70,7 +72,7 @@ test('a function with streams and an outbox has an alert for every operator even
   assert.deepEqual(eventsWithoutAlert(facts, fifo), ['saga_parked']);
 });
 
-test("the script has an alert for every operator event of a user's program", async () => {
+test("the gcloud script creates an alert for every operator event of a user's program", async () => {
   const flags = '--project demo-project --region europe-west1 --dry-run --function once:dedup:orders:unique';
   const script = fileURLToPath(new URL('deploy/gcloud.sh', ROOT));
   const { stdout } = await promisify(execFile)('bash', [script, ...flags.split(' ')]);

@@ -1,10 +1,13 @@
-/** What an organisation may ask for: keys of its own, regions, a private pool; in everything that can have it. */
+/**
+ * Tests that common organization requirements apply to every resource that supports them: customer-managed keys,
+ * storage regions and a private worker pool.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { at } from './facts/values.ts';
 import { KEPT, KMS_KEY, type Planned, readPlan, WORKER_POOL } from './plans.ts';
 
-/** Where a resource of a type has its key. */
+/** The path of the KMS key attribute in each resource type. */
 const KEYS: Readonly<Record<string, readonly (string | number)[]>> = {
   google_pubsub_topic: ['kms_key_name'],
   google_firestore_database: ['cmek_config', 'kms_key_name'],
@@ -20,7 +23,7 @@ const KEYS: Readonly<Record<string, readonly (string | number)[]>> = {
 };
 const keyOf = ({ type, values }: Planned): unknown => at(values, ...((KEYS[type] ?? []) as string[]));
 
-test('with a key, regions and a pool, everything that can have them has them', async () => {
+test('the KMS key, storage regions and worker pool are set on every resource that supports them', async () => {
   const { resources } = await readPlan('redis');
   const cloudSql = (await readPlan('postgres-password')).resources.filter(({ address }) =>
     address.startsWith('module.store.'),
@@ -41,7 +44,7 @@ test('with a key, regions and a pool, everything that can have them has them', a
     assert.equal(at(values, 'build_config', 'worker_pool'), WORKER_POOL, address);
 });
 
-test('no caller from outside may call anything but through the proxy, and no grant is to all users', async () => {
+test('every service is internal or behind Identity-Aware Proxy, and no grant is public', async () => {
   for (const name of KEPT) {
     for (const { address, type, values } of (await readPlan(name)).resources) {
       const member = values['member'];
@@ -55,7 +58,7 @@ test('no caller from outside may call anything but through the proxy, and no gra
   }
 });
 
-test('everything that can have labels has them', async () => {
+test('every resource that supports labels has the configured labels', async () => {
   for (const name of KEPT) {
     for (const { address, values } of (await readPlan(name)).resources) {
       const label = ['labels', 'user_labels'].find((one) => one in values);

@@ -1,6 +1,6 @@
 /**
- * What a whole plan must keep to, judged on its values: that what belongs together says the same, that nothing is
- * reached from outside or holds a secret in the open, and that values are among those that the platform accepts.
+ * Validates the values of a whole plan. Related resources must agree, no service may be public, no secret may be in
+ * plain text, and every value must be valid for the platform.
  */
 import { at, text } from './facts/values.ts';
 import { checkDashboard, checkMetricFilter, checkQuery } from './filters.ts';
@@ -23,7 +23,7 @@ import { PROJECT_NUMBER } from './google/projects.ts';
 
 type Check = (resource: Planned, all: readonly Planned[]) => readonly string[];
 
-/** A line for each problem. */
+/** Returns one line per problem. */
 export function checkPlanned(all: readonly Planned[]): readonly string[] {
   return all.flatMap((resource) =>
     [...(CHECKS[resource.type] ?? []), accepted, sameRegion]
@@ -141,7 +141,7 @@ const CHECKS: Readonly<Record<string, readonly Check[]>> = {
         return unless(isNamed, `${text(values['role'])} is for all of the project`);
       }
       if (!text(values['role']).startsWith('roles/datastore.')) return [];
-      // The user's own code is not in the plan. Its database is the one that has the indexes.
+      // The user's own code is not in the plan, so its database is identified as the database with the indexes.
       const databases = text(values['member']).startsWith('serviceAccount:guarantees-app@')
         ? all
             .filter(({ type }) => type === 'google_firestore_field')
@@ -182,7 +182,7 @@ const CHECKS: Readonly<Record<string, readonly Check[]>> = {
   ],
 };
 
-/** A role may go to an account of the plan or to Pub/Sub's own, and to no other. */
+/** Checks that a grant goes to a service account of the plan or to Pub/Sub's service agent. */
 function agent({ values }: Planned, all: readonly Planned[]): readonly string[] {
   const member = text(values['member']);
   const known = [
@@ -203,7 +203,7 @@ function accepted({ type, values }: Planned): readonly string[] {
   });
 }
 
-/** A queue, a function or a job in another region would be deployed, and called across. */
+/** A queue, function or job in another region would deploy without an error, and then cause cross-region calls. */
 function sameRegion({ type, values }: Planned, all: readonly Planned[]): readonly string[] {
   const here = text(functions(all)[0]?.values['location']);
   const where =

@@ -1,12 +1,10 @@
-/**
- * Of a planned function: its variables, its subscription, its secrets and its wake-ups, and whether they say the same.
- */
+/** Checks that a planned function's variables agree with its subscription, its secrets and its wake-up queue. */
 import { at, last, text } from './facts/values.ts';
 import { listOf, objectOf, textOf } from './module.ts';
 import type { Planned } from './plans.ts';
 import { PROJECT_NUMBER } from './google/projects.ts';
 
-/** What the stand-in makes up for a Redis' password. */
+/** The Redis password that the fake APIs return. */
 const AUTH_STRING = 'auth-string';
 
 export const unless = (holds: boolean, problem: string): readonly string[] => (holds ? [] : [problem]);
@@ -14,7 +12,7 @@ export const unless = (holds: boolean, problem: string): readonly string[] => (h
 export const functions = (all: readonly Planned[]): readonly Planned[] =>
   all.filter(({ type }) => type === 'google_cloudfunctions2_function');
 
-/** The desk's function, which has no source of its own. */
+/** Returns whether this is Desk's worker function, which has no source subscription. */
 export const isWorker = ({ values }: Planned): boolean =>
   at(values, 'build_config', 'entry_point') === 'dead-letters';
 
@@ -145,14 +143,17 @@ export function wakes(of: Planned, all: readonly Planned[]): readonly string[] {
   ];
 }
 
-/** The variable with the topic at which a function's delayed messages come out. */
+/** For each kind of function, the variable that names the topic to which its delayed messages are published. */
 const COMES_OUT: Readonly<Record<string, string>> = {
   delay: 'TARGET_TOPIC',
   pipeline: 'SOURCE_TOPIC',
   saga: 'SAGA_TOPIC',
 };
 
-/** Where the republisher must not publish to, a delayed message waits for ever; so does the timer of a saga. */
+/**
+ * Checks that the republisher may publish to the function's topic. Otherwise delayed messages and saga timers would
+ * wait forever.
+ */
 export function delays(of: Planned, all: readonly Planned[]): readonly string[] {
   const topic = environmentOf(of)[COMES_OUT[text(at(of.values, 'build_config', 'entry_point'))] ?? ''];
   const lists = all
@@ -163,7 +164,9 @@ export function delays(of: Planned, all: readonly Planned[]): readonly string[] 
     .map(() => `the republisher may not publish to ${topic}`);
 }
 
-/** What an orchestrator needs beside the others' things. */
+/**
+ * Checks the extra requirements of a saga orchestrator: its subscription, its sweep and its right to publish timers.
+ */
 export function orchestrates(of: Planned, all: readonly Planned[]): readonly string[] {
   const { SAGA_TOPIC: topic, SOURCE_SUBSCRIPTION: subscription } = environmentOf(of);
   if (topic === undefined) return [];

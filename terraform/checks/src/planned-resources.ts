@@ -17,7 +17,7 @@ type StateResource = Readonly<{
   instances: readonly Readonly<{ index_key?: string | number; attributes: JsonObject }>[];
 }>;
 
-/** These differ from one apply to the next, or repeat another value. */
+/** These attributes are omitted because they change with every apply or duplicate another value. */
 const OMITTED = /^(id|etag|self_link|unique_id|triggers_replace|output|effective_labels|terraform_labels)$/;
 const GENERATED_NAME = /^projects\/[^/]+\/alertPolicies\//;
 
@@ -34,7 +34,7 @@ export function plannedResources(shown: string, applied: readonly Planned[] = []
       if (values['deletion_policy'] === 'DELETE' && type !== 'google_firestore_database') {
         delete values['deletion_policy'];
       }
-      // An unset label argument stays, to show that the type has one.
+      // Keeps an unset labels argument, so that tests can tell that the resource type supports labels.
       const labels = Object.entries(after ?? {}).filter(([name]) => /^(user_)?labels$/.test(name));
       return { address, type, values: { ...Object.fromEntries(labels), ...values } };
     })

@@ -1,6 +1,4 @@
-/**
- * The checks of whole plans: they find nothing in the kept ones, and each finds the defect that is planted for it.
- */
+/** Tests `checkPlanned`. It must find no problem in the recorded plans, and must find each planted defect. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { checkPlanned } from './planned-check.ts';
@@ -8,14 +6,17 @@ import { isWorker } from './planned-functions.ts';
 import { KEPT, type Planned, readPlan } from './plans.ts';
 
 for (const name of KEPT) {
-  test(`${name} is planned without a finding`, async () => {
+  test(`checkPlanned finds no problem in the recorded plan ${name}`, async () => {
     assert.deepEqual(checkPlanned((await readPlan(name)).resources), []);
   });
 }
 
 type Planted = Readonly<{
   plan?: (typeof KEPT)[number];
-  /** What is changed: the first resource of this type whose text has `from`. `to` null: it is left out. */
+  /**
+   * The defect replaces `from` with `to` in the first matching resource of this type. If `to` is null, the resource is
+   * removed.
+   */
   type: string;
   from: string;
   to: string | null;
@@ -286,7 +287,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   },
 };
 
-describe('a planted defect is found:', () => {
+describe('checkPlanned detects a planted defect:', () => {
   for (const [title, { plan = 'complete', type, from, to, finds }] of Object.entries(PLANTED)) {
     test(title, async () => {
       const { resources } = await readPlan(plan);

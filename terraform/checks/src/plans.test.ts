@@ -1,5 +1,6 @@
 /**
- * The modules as Terraform itself sees them, where it is there: formatted, and planned as what is kept says.
+ * Checks that the recorded plans are current. If Terraform is installed, it also checks the modules' formatting and
+ * replans each example.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -10,14 +11,14 @@ import { terraform } from './terraform.ts';
 
 const there = await terraform();
 
-test('the kept plans were made from these sources', async () => {
+test('the recorded plans were generated from the current Terraform sources', async () => {
   const sources = await digestOfSources();
   for (const name of KEPT) {
     assert.equal((await readPlan(name)).sources, sources, 'run npm run plans -w terraform/checks');
   }
 });
 
-test('every planned deadline leaves room for the one below it', async () => {
+test("each function's handler timeout is below its function timeout, which is below the ack deadline", async () => {
   const planned = (await readPlan('complete')).resources;
   const functions = planned.filter(({ type }) => type === 'google_cloudfunctions2_function');
   assert.equal(functions.length, 4);
@@ -34,18 +35,18 @@ test('every planned deadline leaves room for the one below it', async () => {
   }
 });
 
-// A suite that is skipped is not counted; a test is.
-test('Terraform is there', needsProvider, () => {});
+// The runner does not count a skipped suite, so this test makes the skip visible.
+test('Terraform and the Google provider are installed', needsProvider, () => {});
 
 describe('with Terraform:', { skip: there === undefined }, () => {
   after(async () => there?.close());
 
-  test('every file is formatted', async () => {
+  test('every Terraform file passes terraform fmt', async () => {
     const { code, output } = await there!.run('.', 'fmt', '-check', '-diff', '-recursive');
     assert.equal(code, 0, output);
   });
 
-  test('the policy is valid, and its own tests pass', async () => {
+  test('the policy module passes terraform validate and terraform test', async () => {
     for (const args of [['init', '-backend=false'], ['validate'], ['test']] as const) {
       const { code, output } = await there!.run('modules/policy', ...args, '-no-color');
       assert.equal(code, 0, output);
@@ -53,7 +54,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
   });
 
   for (const name of KEPT) {
-    test(`${name} is planned as it is kept`, async () => {
+    test(`a new plan of ${name} matches the recorded plan`, async () => {
       const { resources } = await readPlan(name);
       const planned = plannedResources(await showPlan(there!, name), resources);
       assert.deepEqual(planned, resources, 'run npm run plans -w terraform/checks');

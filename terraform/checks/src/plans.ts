@@ -13,7 +13,10 @@ import { appliedResources, type Planned, plannedResources } from './planned-reso
 import { type Run, type Terraform, terraform, TERRAFORM_FOLDER } from './terraform.ts';
 
 export type { Planned };
-/** `sources`: digest of all `.tf` and `.tftpl` files that it was made from. `description`: its guarantees.json. */
+/**
+ * A recorded plan. `sources` is the digest of the `.tf` and `.tftpl` files, and `description` is the deployment's
+ * guarantees.json.
+ */
 export type Plan = Readonly<{ sources: string; description: Json; resources: readonly Planned[] }>;
 
 export const KMS_KEY = 'projects/keys/locations/europe-west1/keyRings/ring/cryptoKeys/key';
@@ -97,7 +100,7 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Those that are kept, to be judged, and what `deploy/gcloud.sh` is compared with. */
+/** The cases whose plans are recorded. Tests check these plans and compare them with `deploy/gcloud.sh`. */
 export const KEPT = [
   'complete',
   'redis',
@@ -109,7 +112,7 @@ export const KEPT = [
 
 export const planFile = (name: string): URL => new URL(`../plans/${name}.json`, import.meta.url);
 
-/** Runs `init`, once for an example, and `plan`; the plan is written to `plan.out` in the example. */
+/** Runs `terraform plan`, after `init` if necessary. The plan is written to `plan.out` in the example's folder. */
 export async function runPlan(
   { run, folder }: Terraform,
   name: string,
@@ -129,7 +132,8 @@ export async function runPlan(
     ...CASES[name]?.variables,
     ...more,
   }).map(([key, value]) => `${key} = ${/^[[{]/.test(value) ? value : JSON.stringify(value)}\n`);
-  // In a file, unlike in an option, a variable that the example of an earlier commit lacks is only a warning.
+  // Uses a variables file, because an older example may lack a variable. That is a warning in a file, but an error with
+  // `-var`.
   await writeFile(join(folder, directory, 'given.tfvars'), given.join(''));
   return run(
     directory,
@@ -143,7 +147,7 @@ export async function runPlan(
   );
 }
 
-/** The output of a run that has succeeded. Throws with Terraform's own words otherwise. */
+/** Returns the output of a successful run. Otherwise it throws with Terraform's error message. */
 export function outputOf({ code, output }: Run): string {
   if (code !== 0) throw new Error(/^Error: .*/ms.exec(output)?.[0] ?? output);
   return output;
@@ -151,26 +155,29 @@ export function outputOf({ code, output }: Run): string {
 
 export const folderOf = (name: string): string => `examples/${CASES[name]?.example ?? name}`;
 
-/** The plan as `terraform show -json` prints it. */
+/** Returns the plan as `terraform show -json` prints it. */
 export async function showPlan(...given: Parameters<typeof runPlan>): Promise<string> {
   const [{ run }, name] = given;
   outputOf(await runPlan(...given));
   return outputOf(await run(folderOf(name), 'show', '-json', '-no-color', 'plan.out'));
 }
 
-/** Plans and applies; later plans of the example begin from that state. */
+/** Plans and applies. Later plans of the example start from the resulting state. */
 export async function apply(...given: Parameters<typeof runPlan>): Promise<string> {
   const [{ run }, name] = given;
   outputOf(await runPlan(...given));
   return outputOf(await run(folderOf(name), 'apply', '-no-color', '-input=false', 'plan.out'));
 }
 
-/** Rejects with Terraform's own words if it does not plan. A value that is known only after the apply is left out. */
+/**
+ * Returns the planned resources, without values that are known only after the apply. Rejects with Terraform's error
+ * message if the plan fails.
+ */
 export const plan = async (...given: Parameters<typeof runPlan>): Promise<Pick<Plan, 'resources'>> => ({
   resources: plannedResources(await showPlan(...given)),
 });
 
-/** Applies a case in a project of its own, and returns its plan with the values that the apply made known. */
+/** Applies a case in a fresh fake project, and returns its plan with the unknown values filled in from the state. */
 export async function record(name: string): Promise<Omit<Plan, 'sources'>> {
   const there = await terraformFor(name);
   try {
@@ -185,7 +192,9 @@ export async function record(name: string): Promise<Omit<Plan, 'sources'>> {
   }
 }
 
-/** Terraform with a project that has what the case expects to exist. The caller closes it. */
+/**
+ * Returns a Terraform environment whose fake project has the resources that the case requires. The caller closes it.
+ */
 export async function terraformFor(name: string): Promise<Terraform> {
   const { existing = {}, variables = {} } = CASES[name] ?? {};
   const there = await terraform({ newProject: 'app_engine_location' in variables });
@@ -194,7 +203,10 @@ export async function terraformFor(name: string): Promise<Terraform> {
   return there;
 }
 
-/** Of the texts of all modules and examples, except the rules, which cannot change a planned resource. */
+/**
+ * Hashes the sources of all modules and examples. The generated rules are excluded, because they cannot change a
+ * planned resource.
+ */
 export async function digestOfSources(folder: string = TERRAFORM_FOLDER): Promise<string> {
   const hash = createHash('sha256');
   for (const part of ['examples', 'modules']) {

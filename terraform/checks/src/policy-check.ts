@@ -1,11 +1,11 @@
 /**
- * What every deployment must keep to, judged on the text of the modules alone: which account has which role, that
- * nothing is public, that nothing expires or stops trying by itself, and that deadlines come from the one place where they are checked.
+ * Static checks of the modules' source. Each account must have exactly the expected roles, nothing may be public,
+ * nothing may expire or stop retrying, and all deadlines must come from the policy module, which validates them.
  */
 import { GRANTS } from './grants.ts';
 import { blocksOf, type JsonObject, type Module, type Resource, textOf } from './module.ts';
 
-/** A line for each problem. */
+/** Returns one line per problem. */
 export function checkPolicy(module: Module): readonly string[] {
   const problems = [
     ...grants(module),
@@ -20,7 +20,10 @@ export function checkPolicy(module: Module): readonly string[] {
 
 type Rule = (resource: Resource, module: Module) => Iterable<string>;
 
-/** Its limits are no settings, and its subscriptions are where dead letters end: desk.test.ts judges both. */
+/**
+ * Desk is exempt from some rules, because its limits are fixed and its subscriptions are the final destination of dead
+ * letters. desk.test.ts checks both.
+ */
 const DESK = 'modules/desk';
 
 const RULES: Readonly<Record<string, readonly Rule[]>> = {
@@ -28,7 +31,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   google_cloud_tasks_queue: [
     ({ body }, { name }) =>
       unless(
-        // A wake-up that is lost costs time alone: the sweep finds the same stream.
+        // A lost wake-up only causes a delay, because the sweep finds the same stream.
         name === 'modules/wake-queue' || one(body, 'retry_config')['max_attempts'] === -1,
         'max_attempts must be -1: after a last attempt the message is gone',
       ),
@@ -173,7 +176,7 @@ function grants(module: Module): readonly string[] {
   ];
 }
 
-/** Each taken away once: two grants that read the same are two. */
+/** Returns the multiset difference, so a duplicated grant is reported. */
 function without(grants: readonly string[], others: readonly string[]): readonly string[] {
   const left = [...others];
   return grants.filter((grant) => {
@@ -188,7 +191,7 @@ function grantOf({ type, body }: Resource): string {
   const named = ['topic', 'subscription', 'service_account_id', 'name'];
   const on = textOf(named.map((name) => body[name]).find((value) => value !== undefined));
   const what = /\.(each|target_topic|wake_queue|dead_letters|push|return|caller)\b|\b(each)\.value/.exec(on);
-  // Of several the list says which.
+  // A `for_each` grant is identified by the name of its list.
   const list = /(?:local|var)\.(\w+)/.exec(textOf(body['for_each']))?.[1] ?? 'each';
   const each = /toset\((\[[^\]]*\])\)/.exec(textOf(body['for_each']))?.[1];
   const role =

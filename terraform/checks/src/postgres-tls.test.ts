@@ -1,7 +1,7 @@
 /**
- * What the modules give a function for Cloud SQL is enough to claim: the function's own client, with the planned variables
- * and secrets, against a real Postgres that requires TLS and a password. For a login by IAM the password is the token that a
- * metadata server hands out; Cloud SQL would ask IAM about it.
+ * Tests that the planned Cloud SQL variables and secrets let the function's client take a claim on a real Postgres that
+ * requires TLS and a password. For IAM login, the password is a token from a fake metadata server. Cloud SQL would
+ * verify that token with IAM.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -30,7 +30,10 @@ const skip =
   (binaries === undefined || spawnSync('openssl', ['version']).status !== 0) &&
   'it needs Postgres and openssl';
 
-/** With the table, and the users of the plans. Its certificate names the instance and no address, as Cloud SQL's does. */
+/**
+ * Starts Postgres with the claims table and the plans' users. As in Cloud SQL, its certificate names the instance but
+ * no IP address.
+ */
 async function startInstance(t: TestContext, folder: string): Promise<number> {
   await certificate(folder, 'own', 'server', 'demo-project:guarantees', 'DNS:instance.example');
   await writeFile(join(folder, 'hba'), 'host all postgres all trust\nhostssl all all all password\n');
@@ -67,7 +70,7 @@ async function startMetadata(t: TestContext): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-test('a function logs in by IAM or by password, and trusts no server of another authority', {
+test('a function connects with IAM or a password, and rejects a certificate from an untrusted CA', {
   skip,
 }, async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'postgres-tls-'));

@@ -1,7 +1,6 @@
 /**
- * The examples as Google's provider validates and plans them, with its checks of values, of arguments that exclude each
- * other and of sensitive outputs. TERRAFORM_OLDEST_PLUGINS may name a folder with the oldest provider that the modules
- * accept, which these tests then use.
+ * Validates and plans the examples with Google's provider, which checks values, conflicting arguments and sensitive
+ * outputs. To test the oldest supported provider, set TERRAFORM_OLDEST_PLUGINS to its folder.
  */
 import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
@@ -33,9 +32,9 @@ test('every example and every module passes terraform validate', { skip }, async
   assert.deepEqual(uncalled, [], 'No example calls these modules, so they were not validated.');
 });
 
-// Between them these have every resource of every module.
+// Together, these cases cover every resource of every module.
 for (const name of Object.keys(CASES).filter((one) => !one.startsWith('complete'))) {
-  test(`${name} is planned without a warning`, { skip }, async (t) => {
+  test(`terraform plan of ${name} prints no warning`, { skip }, async (t) => {
     assert.ok(there);
     const said = outputOf(await runPlan(there, name));
     assert.equal(/^Warning:.*/ms.exec(said)?.[0], undefined);
@@ -44,14 +43,14 @@ for (const name of Object.keys(CASES).filter((one) => !one.startsWith('complete'
   });
 }
 
-test('the tests of the examples pass', { skip }, async () => {
+test('terraform test passes for the examples', { skip }, async () => {
   assert.ok(there);
   for (const example of ['minimal', 'complete', 'existing-project']) {
     assert.match(outputOf(await there.run(`examples/${example}`, 'test', '-no-color')), /1 passed, 0 failed/);
   }
 });
 
-test('the import blocks of the README replace nothing, and a subscription with another filter is refused', {
+test("the README's import blocks replace nothing, and importing a subscription with another filter fails", {
   skip,
 }, async () => {
   assert.ok(there);

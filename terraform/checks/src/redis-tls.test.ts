@@ -1,7 +1,7 @@
 /**
- * What the modules give a function for its Redis (URL, password and certificates, in that form) is enough to connect:
- * tried with a real Redis server with TLS and a password, and with the function's own client, in a process of its own,
- * because Node reads the certificates as it starts.
+ * Tests that the planned Redis URL, password and certificates let the function's client connect to a real Redis server
+ * with TLS and a password. The client runs in a child process, because Node reads extra CA certificates only at
+ * startup.
  */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
@@ -63,7 +63,7 @@ describe('a function with Redis', { skip: skip !== false }, () => {
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'redis-tls-'));
     const [google, next] = [await authority(folder, 'google'), await authority(folder, 'next')];
-    // As the module joins them while they are rotated.
+    // The module joins the certificates in this way during a CA rotation.
     await writeFile(join(folder, 'both.pem'), [next, google].join('\n'));
     await certificate(folder, 'google', 'named', 'redis', 'IP:127.0.0.1');
     await certificate(folder, 'google', 'common', '127.0.0.1', 'DNS:redis.example');
@@ -75,7 +75,7 @@ describe('a function with Redis', { skip: skip !== false }, () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  /** With the planned variables, and the secrets in the form that the module gives them. */
+  /** Takes a claim with the planned variables, and with the secrets in the module's format. */
   async function claimed(server: string, authorities: string | undefined): Promise<string> {
     const { resources } = await readPlan('redis');
     const planned = resources.find(
@@ -93,12 +93,12 @@ describe('a function with Redis', { skip: skip !== false }, () => {
     });
   }
 
-  // All at once: a refusal takes the time that a claim waits.
-  test('connects with the certificate of its authority, and with several while they are rotated; trusts no other server, and says why', async () => {
+  // The cases run concurrently, because each rejected connection takes the full claim timeout.
+  test("connects only if the server's certificate has a trusted CA and matches its address", async () => {
     const [own, both, common, none, commonOfNone, other] = await Promise.all([
       claimed('named', 'google.pem'),
       claimed('named', 'both.pem'),
-      // Its address as the common name alone, which Node itself does not take.
+      // This certificate has the address only as its common name, which Node rejects by default.
       claimed('common', 'google.pem'),
       claimed('named', undefined),
       claimed('common', undefined),
@@ -112,5 +112,5 @@ describe('a function with Redis', { skip: skip !== false }, () => {
   });
 });
 
-// A suite that is skipped is not counted; a test is.
-test('Redis with TLS can be had', { skip }, () => {});
+// The runner does not count a skipped suite, so this test makes the skip visible.
+test('redis-server and openssl are installed', { skip }, () => {});

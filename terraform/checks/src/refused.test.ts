@@ -1,5 +1,5 @@
 /**
- * Bad input ends a plan, before anything is created, with a sentence that says what to set.
+ * Tests that invalid module input fails the plan before anything is created, with a message that explains what to set.
  */
 import assert from 'node:assert/strict';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -122,13 +122,13 @@ const REFUSED: Readonly<Record<string, readonly [settings: object, says: RegExp]
   ],
 };
 
-// A suite that is skipped is not counted; a test is.
-test('Terraform is there', needsProvider, () => {});
+// The runner does not count a skipped suite, so this test makes the skip visible.
+test('Terraform and the Google provider are installed', needsProvider, () => {});
 
 describe('with Terraform:', { skip: there === undefined }, () => {
   after(async () => there?.close());
 
-  test('a misspelt argument is refused by Terraform too', async () => {
+  test('a misspelled module argument fails the plan', async () => {
     const file = join(there!.folder, 'examples/minimal/main.tf');
     const text = await readFile(file, 'utf8');
     try {
@@ -141,7 +141,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     }
   });
 
-  test('every setting arrives where the function reads it', async () => {
+  test("the guarantee module's settings reach the function's configuration", async () => {
     const file = join(there!.folder, 'examples/minimal/main.tf');
     const text = await readFile(file, 'utf8');
     const settings = `function = "fifo"
@@ -181,7 +181,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
         url: 'https://orders-once-123456789012.europe-west1.run.app',
         serviceAccount: 'orders-once-push@demo-project.iam.gserviceaccount.com',
       });
-      // The target has its grant anyway, and the source is among them without being named.
+      // The target topic already has its own grant, and the source topic needs no special handling.
       const granted = resources
         .filter(({ address }) => address.includes('google_pubsub_topic_iam_member.outbox'))
         .map(({ values }) => values['topic']);
@@ -191,7 +191,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     }
   });
 
-  test('the guarantee module accepts limits that a config file cannot have', async () => {
+  test('the guarantee module accepts limits that a config file cannot express', async () => {
     const file = join(there!.folder, 'examples/minimal/main.tf');
     const text = await readFile(file, 'utf8');
     const settings = `function = "dedup"
@@ -205,7 +205,7 @@ describe('with Terraform:', { skip: there === undefined }, () => {
     }
   });
 
-  test('each bad setting ends the plan with its reason', async () => {
+  test('each invalid setting fails the plan with its own error message', async () => {
     const folder = join(there!.folder, 'refused');
     await mkdir(folder);
     await writeFile(join(folder, 'plain.zip'), '');
@@ -217,12 +217,13 @@ describe('with Terraform:', { skip: there === undefined }, () => {
         JSON.stringify({ module: { [name]: { ...GOOD, ...settings } } }),
       );
     outputOf(await there!.run('refused', 'init', '-backend=false'));
-    // All settings in one plan, a module each. Terraform stops after the first phase that has errors, so a second plan
-    // without those modules finds the rest.
+    // One plan contains all cases, with one module each. Terraform stops after the first phase that has errors, so the
+    // plan is repeated without the modules that have already failed.
     while (open.size > 0) {
       const { output } = await there!.run('refused', 'plan', '-json', '-input=false');
       const errors = output.split('\n').filter((line) => line.includes('"@level":"error"'));
-      // An error of a precondition or of the inner module policy does not name its call, but its text fits only one case.
+      // An error from a precondition or from the nested policy module does not name the calling module, but its text
+      // matches only one case.
       const found = [...open].filter(([name, [, says]]) =>
         errors.some(
           (line) =>

@@ -1,6 +1,6 @@
 /**
- * Alerts on metrics, run on series: whether a condition holds at the end of what a metric said, minute by minute. Only
- * the forms that the modules use are understood; anything else is an error.
+ * Evaluates a metric alert's condition at the end of per-minute time series. Only the syntax that the modules use is
+ * supported, and any other syntax throws.
  */
 import { at, text } from './facts/values.ts';
 import type { JsonObject } from './module.ts';
@@ -8,13 +8,16 @@ import type { JsonObject } from './module.ts';
 export type Series = Readonly<{
   metric: string;
   resource: string;
-  /** Of the resource and of the metric, by `resource.labels.x` and `metric.labels.y`. */
+  /** The resource and metric labels, keyed as `resource.labels.x` and `metric.labels.y`. */
   labels: Readonly<Record<string, string>>;
-  /** One for each minute, the newest last; undefined where the metric said nothing. What a percentile is taken of is given as it. */
+  /**
+   * One value per minute, with the newest last, and undefined for a minute without data. For a distribution, the value
+   * is the percentile itself.
+   */
   points: readonly (number | undefined)[];
 }>;
 
-/** Whether the alert of these planned values opens an incident for one of the series. */
+/** Returns whether the planned alert policy opens an incident for any of the series. */
 export function opens(values: JsonObject, series: readonly Series[]): boolean {
   const asked = at(values, 'conditions', 'condition_prometheus_query_language');
   if (asked !== undefined)
@@ -25,7 +28,7 @@ export function opens(values: JsonObject, series: readonly Series[]): boolean {
   const minutes = minutesOf(text(condition['duration']));
   const own = series.filter((one) => passes(text(condition['filter']), one));
   if (absent !== undefined) {
-    // One that never said anything cannot be missed.
+    // An absence condition does not fire for a series that has never had data.
     return own.some(({ points }) => {
       const newest = points.findLastIndex((point) => point !== undefined);
       return newest !== -1 && points.length - 1 - newest >= minutes;
@@ -43,7 +46,7 @@ const minutesOf = (duration: string): number => Number(duration.replace(/s$/, ''
 /** https://cloud.google.com/monitoring/promql/promql-mapping */
 const promqlName = (metric: string): string => metric.replace('/', ':').replaceAll(/[^\w:]/g, '_');
 
-/** Whether a query in PromQL has answered something in each of the last `minutes`. */
+/** Returns whether a PromQL query has a result in each of the last `minutes` minutes. */
 function holds(query: string, minutes: number, series: readonly Series[]): boolean {
   const [selector = '', resourceType] = /\{monitored_resource="(\w+)"\}/.exec(query) ?? [];
   const bare = query.replace(selector, '');
@@ -56,7 +59,7 @@ function holds(query: string, minutes: number, series: readonly Series[]): boole
     ({ metric, resource }) => promqlName(metric) === name && resource === resourceType,
   );
   const length = Math.max(0, ...series.map(({ points }) => points.length));
-  /** What all of them say in one minute, of so many minutes ago. */
+  /** Returns the values of all matching series `ago` minutes ago. */
   const saidAt = (ago: number): readonly number[] =>
     own.flatMap(({ points }) => points[points.length - 1 - ago] ?? []);
   const answers = (ago: number): boolean =>

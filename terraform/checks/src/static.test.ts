@@ -1,6 +1,6 @@
 /**
- * The checks of the modules' text: they find nothing in the modules as they are, and each finds the defect that is
- * planted for it.
+ * Tests the static checks of the modules' source. They must find no problem in the current modules, and must find each
+ * planted defect.
  */
 import assert from 'node:assert/strict';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -46,11 +46,11 @@ function allChecks(modules: ReadonlyMap<string, Module>): readonly string[] {
   ];
 }
 
-test('the modules and examples are clean', () => {
+test('the static checks find no problem in the modules and examples', () => {
   assert.deepEqual(allChecks(committed), []);
 });
 
-test('the tables of the READMEs are those of the variables and outputs', async () => {
+test("the README tables match each module's variables and outputs", async () => {
   for (const module of committed.values()) {
     const readme = await readFile(join(module.folder, 'README.md'), 'utf8');
     assert.equal(
@@ -61,7 +61,7 @@ test('the tables of the READMEs are those of the variables and outputs', async (
   }
 });
 
-test('every variable and every output is described', () => {
+test('every variable and output has a description', () => {
   for (const module of committed.values()) {
     for (const [name, of] of [...module.variables, ...module.outputs]) {
       assert.equal(typeof of['description'], 'string', `${module.name}: ${name}`);
@@ -207,7 +207,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
   },
 };
 
-describe('a planted defect is found:', () => {
+describe('the static checks detect a planted defect:', () => {
   let folder: string;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'planted-'));

@@ -1,13 +1,13 @@
 /**
- * The tables of variables and outputs in each module's README, made from what the module declares. Everything outside
- * the two marks is written by hand and kept.
+ * Generates the tables of variables and outputs in each module's README. Text outside the two markers is left
+ * unchanged.
  */
 import { type Json, type JsonObject, type Module, textOf } from './module.ts';
 
 const BEGIN = '<!-- made by `npm run tables -w terraform/checks` -->';
 const END = '<!-- end -->';
 
-/** The README with tables as they should be. Throws where the marks are not there. */
+/** Returns the README with regenerated tables. Throws if the markers are missing. */
 export function withTables(readme: string, module: Module): string {
   const from = readme.indexOf(BEGIN);
   const to = readme.indexOf(END);
@@ -39,7 +39,7 @@ function tables(module: Module): string {
   ].join('\n');
 }
 
-/** What must be given stands first. */
+/** Required variables sort first. */
 const order = (variable: JsonObject): number => (variable['default'] === undefined ? 0 : 1);
 
 const text = (of: JsonObject): string => cell(textOf(of['description']));

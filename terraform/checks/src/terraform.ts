@@ -1,6 +1,6 @@
 /**
- * Runs Terraform with Google's real provider against the loopback stand-in for Google's APIs. Everything happens in a
- * copy of the `terraform` folder, so that nothing is left behind and a test can change a file of its own copy.
+ * Runs Terraform with Google's real provider against the fake Google APIs on loopback. It works in a temporary copy of
+ * the `terraform` folder, so nothing is left behind and a test can edit files.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -17,12 +17,12 @@ export const TERRAFORM_FOLDER = fileURLToPath(new URL('../../', import.meta.url)
 export type Run = Readonly<{ code: number; output: string }>;
 
 export type Terraform = Readonly<{
-  /** The copy: `modules` and `examples`, and `build` with two empty packages beside them. */
+  /** The temporary copy, with `modules` and `examples`. The sibling folder `build` has two empty packages. */
   folder: string;
-  /** The project that this copy deploys to. */
+  /** The fake APIs that this copy deploys to. */
   apis: GoogleApis;
   run: (directory: string, ...args: readonly string[]) => Promise<Run>;
-  /** Rejects if a run tried to reach a host other than the stand-in. */
+  /** Rejects if a run tried to reach a host other than the fake APIs. */
   close: () => Promise<void>;
 }>;
 
@@ -34,7 +34,7 @@ export async function terraform(options: Options = {}): Promise<Terraform | unde
   await copySources(folder);
   await mkdir(join(root, 'build'));
   for (const name of ['functions', 'republisher']) await writeFile(join(root, 'build', `${name}.zip`), '');
-  // The modules wait for grants with `sleep`. This one returns at once, and Terraform's output shows the call.
+  // Stubs `sleep`, which the modules use to wait for IAM grants. Terraform's output still shows each call.
   await mkdir(join(root, 'bin'));
   await writeFile(join(root, 'bin/sleep'), '#!/bin/sh\n', { mode: 0o755 });
   const apis = await googleApis(undefined, options);
@@ -58,7 +58,7 @@ export async function terraform(options: Options = {}): Promise<Terraform | unde
   };
 }
 
-/** Without what a user's own `init` and `apply` have left in an example. */
+/** Copies the modules and examples, without the files that a user's `init` or `apply` has left there. */
 async function copySources(folder: string): Promise<void> {
   for (const part of ['modules', 'examples']) {
     await cp(join(TERRAFORM_FOLDER, part), join(folder, part), {

@@ -1,4 +1,7 @@
-/** For the tests of a store behind TLS: certificates by openssl, and one claim by the function's own client. */
+/**
+ * Helpers for testing a store over TLS. They create certificates with openssl, and take one claim with the function's
+ * client.
+ */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +20,10 @@ export async function authority(folder: string, name: string): Promise<string> {
   return readFile(join(folder, `${name}.pem`), 'utf8');
 }
 
-/** A certificate of that authority. `names`: whom it names besides its common name, `subject`. */
+/**
+ * Creates a certificate signed by the CA `by`. `subject` is its common name, and `names` are its subject alternative
+ * names.
+ */
 export async function certificate(
   folder: string,
   by: string,
@@ -33,7 +39,7 @@ export async function certificate(
   await openssl(folder, ...signed, '-extfile', `${name}.ext`);
 }
 
-/** The function's own client claims once, and says with what result. */
+/** A program that takes one claim with the function's client and prints the result. */
 const CLAIMS = `
   const { readConfig } = await import(process.env.FUNCTIONS + '/config.ts');
   const { claimStore } = await import(process.env.FUNCTIONS + '/claim-clients.ts');
@@ -47,7 +53,10 @@ const CLAIMS = `
   process.exit(0);
 `;
 
-/** `claimed`, or the error's code and all that was said of it. In a process of its own, which has these variables alone. */
+/**
+ * Takes a claim in a child process that has only these variables. Returns `claimed`, or the error code with its message
+ * and the logged warnings.
+ */
 export async function claimWith(variables: Readonly<Record<string, string>>): Promise<string> {
   const env = { ...variables, FUNCTIONS: fileURLToPath(new URL('../../../functions/src', import.meta.url)) };
   const args = ['--conditions=source', '--input-type=module', '-e', CLAIMS];

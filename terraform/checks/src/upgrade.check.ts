@@ -1,6 +1,6 @@
 /**
- * A deployment of each release updates in place: no topic, subscription, queue or database is deleted, and a further
- * plan is empty. The releases come from Git's history.
+ * Tests that a deployment of each earlier release updates in place: no topic, subscription, queue or database is
+ * deleted, and the next plan is empty. The releases are read from the Git history.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -36,7 +36,10 @@ functions:
   order-sagas: { kind: saga, from: saga, steps: [orders], module: ${SAGAS} }
 `;
 
-/** Applies the release's `stack` module at the address that its `deploy` used, and gives the state to today's `deploy`. */
+/**
+ * Applies the release's `stack` module at the address that its `deploy` used, and then runs the current `deploy` on
+ * that state.
+ */
 async function upgradeStack(t: TestContext, commit: string, config: string): Promise<void> {
   const there = (await terraform({ newProject: config.includes('createApp') }))!;
   const project = await userProject(there.apis.environment, { sleep: '#!/bin/sh\n' });
@@ -65,20 +68,24 @@ const hasReleases = Object.keys(EXAMPLES).every(
 );
 const skip = needsProvider.skip || (!hasReleases && 'this clone lacks the commits of the releases');
 
-// A suite that is skipped is not counted; a test is.
-test('Terraform and the releases are there', { skip }, () => {});
+// The runner does not count a skipped suite, so this test makes the skip visible.
+test('Terraform is installed, and the clone has the release commits', { skip }, () => {});
 
-// An apply mostly waits, so they run together.
-describe('updates in place:', { skip, concurrency: true }, () => {
-  test("cd87276a's deployment of the `init` file", async (t) => upgradeStack(t, 'cd87276a', INIT_FILE));
+// The cases run concurrently, because an apply mostly waits.
+describe('a deployment of an earlier release updates without losing data:', {
+  skip,
+  concurrency: true,
+}, () => {
+  test('the `init` config file, deployed with commit cd87276a', async (t) =>
+    upgradeStack(t, 'cd87276a', INIT_FILE));
 
-  test("cd87276a's deployment of every kind of function and Desk", fullOnly, async (t) =>
+  test('every kind of function and Desk, deployed with commit cd87276a', fullOnly, async (t) =>
     upgradeStack(t, 'cd87276a', COMPLETE_FILE),
   );
 
   for (const [commit, names] of Object.entries(EXAMPLES)) {
     for (const name of names) {
-      test(`${commit}'s example ${name}`, fullOnly, async (t) => {
+      test(`the example ${name}, deployed with commit ${commit}`, fullOnly, async (t) => {
         const actions = await upgradeExample(commit, name);
         t.diagnostic(
           [`${actions.length} changes`, ...actions.filter((line) => line.includes('delete'))].join('\n'),

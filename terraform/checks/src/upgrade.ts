@@ -11,7 +11,7 @@ import { type Run, type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
 /** The keys of the resources that hold messages or records. */
 const HOLDS_DATA = /\/(topics|subscriptions|queues|databases|instances)\/[^/:]+$/;
 
-/** Replaces the modules and examples of the copy. */
+/** Replaces the modules and examples in the temporary copy with those of `commit`. */
 export async function checkOut({ folder }: Terraform, commit: string): Promise<void> {
   const parts = ['modules', 'examples'];
   const input = execFileSync('git', ['archive', commit, ...parts], {
@@ -22,7 +22,7 @@ export async function checkOut({ folder }: Terraform, commit: string): Promise<v
   execFileSync('tar', ['x'], { cwd: folder, input });
 }
 
-/** The first apply of some releases stops with an inconsistent plan. Their users applied again. */
+/** Applies a second time if necessary, because the first apply of some releases stops with an inconsistent plan. */
 export async function applyRelease(apply: () => Promise<Run>): Promise<void> {
   const first = await apply();
   outputOf(first.output.includes('Provider produced inconsistent final plan') ? await apply() : first);
@@ -46,8 +46,8 @@ export async function assertKeepsData(apis: GoogleApis, update: () => Promise<un
 }
 
 /**
- * The example stays as the commit had it, like a user's own root module. Returns the changes of the update. Rejects if
- * it fails, loses data or leaves a further change.
+ * Applies an example at `commit`, then updates only the modules, as a user with their own root module would. Returns
+ * the update's changes. Rejects if the update fails, loses data or leaves further changes.
  */
 export async function upgradeExample(commit: string, name: string): Promise<readonly string[]> {
   const there = await terraformFor(name);

@@ -1,6 +1,6 @@
 /**
- * `npm run accept`: proves the product in a scratch project on Google Cloud, and writes a report. The exit code is 0 if
- * the run passed, 2 if it did not start, and 1 otherwise.
+ * `npm run accept` tests the product in a temporary Google Cloud project and writes a report. The exit code is 0 if the
+ * run passed, 2 if it did not start, and 1 otherwise.
  */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -66,7 +66,7 @@ async function confirm(): Promise<boolean> {
   return false;
 }
 
-/** From here on, nothing but SIGKILL ends the process before it has deleted the project. */
+/** After this call, only SIGKILL can end the process before it has deleted the project. */
 function trapInterruptions(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => {
@@ -75,7 +75,7 @@ function trapInterruptions(): void {
     });
   }
   process.on('uncaughtException', (error) => stop.abort(new Error(`Unexpected error: ${error.stack}`)));
-  // Ctrl-C also ends the reader of a pipe, such as tee.
+  // Ignores write errors, because Ctrl-C also ends a pipe's reader, such as tee.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 }
 

@@ -65,7 +65,7 @@ export async function connect(
 }
 
 async function startLocalStack(config: Deployment['config']): Promise<DevStack> {
-  // The stand-in's proxy would reject the connections to the stack.
+  // The fake APIs' proxy would reject connections to the local stack.
   process.env['no_grpc_proxy'] = '127.0.0.1';
   const indexes = { mode: 'enforce', definitions: indexDefinitions(config.database.prefix) };
   const options = { indexes, log: () => {} };

@@ -12,16 +12,19 @@ const ROOT = join(import.meta.dirname, '../../..');
 const COMMAND = join(ROOT, 'shared/bin/pubsub-guarantees.js');
 const SAGAS = join(ROOT, 'examples/src/sagas/definitions.ts');
 const MAX_DEPLOY_MS = 120 * MINUTE_MS;
-/** Terraform's time to save its state after Ctrl-C. */
+/** How long Terraform may take to save its state after Ctrl-C. */
 const STOP_MS = 15_000;
 
-/** They would make Terraform use another identity than this process, a token that expires, or another project. */
+/**
+ * These variables are removed, because they would make Terraform use another identity, an expiring token or another
+ * project.
+ */
 const OVERRIDES =
   /^(GOOGLE_(OAUTH_ACCESS_TOKEN|CREDENTIALS|IMPERSONATE_SERVICE_ACCOUNT|\w*PROJECT)|GCLOUD_PROJECT|\w+_KEYFILE_JSON|USER_PROJECT_OVERRIDE|TF_CLI_ARGS\w*)$/;
 
 type Place = Readonly<{ project: string; region: string; folder: string }>;
 
-/** The first four functions have the topics of the demo. Few instances keep a new project within its quota. */
+/** The first four functions use the demo's topics. A low `maxInstances` keeps a new project within its quota. */
 const configText = ({ project, region, folder }: Place, logLevel: string): string => `project: ${project}
 region: ${region}
 functions:
@@ -43,7 +46,7 @@ export class Deployment {
   readonly #signal: AbortSignal;
   #child: ChildProcess | undefined;
 
-  /** Throws if the region is invalid. A local run keeps its made-up token. */
+  /** Throws if the region is invalid. A local run keeps its fake access token. */
   constructor(place: Place, isLocal: boolean, signal: AbortSignal) {
     this.#place = place;
     this.#signal = signal;
@@ -77,7 +80,7 @@ export class Deployment {
     if (code !== 0 || !/^\s*No changes\.$/m.test(output)) throw failure('The plan is not empty', output);
   }
 
-  /** Ends a running `deploy` with Terraform and its provider. */
+  /** Stops a running `deploy`, including Terraform and its provider. */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -94,7 +97,7 @@ export class Deployment {
 
   async #deploy(flag: string): Promise<Readonly<{ code: number | null; output: string }>> {
     this.#signal.throwIfAborted();
-    // In its own process group, it gets exactly one signal, and `stop` reaches all its descendants.
+    // The child gets its own process group, so it receives exactly one signal and `stop` reaches all its descendants.
     const child = spawn(process.execPath, ['--conditions=source', COMMAND, 'deploy', flag], {
       cwd: this.#place.folder,
       env: this.#environment,

@@ -1,4 +1,4 @@
-/** Calls Google's REST APIs, or the stand-in for them, and records every host that the run uses. */
+/** Calls Google's REST APIs, or their local fake, and records every host that the run uses. */
 import { googleAuthLibrary } from 'google-gax';
 import { findDefaultCredentials } from '../../../emulator/src/commands/deploy/credentials.ts';
 
@@ -26,7 +26,10 @@ export class ApiError extends Error {
 export class Google {
   /** The hosts of all APIs and servers that the run has used, without ports. */
   readonly hosts = new Set<string>();
-  /** Set if Terraform's variables name the stand-in. The run then sends its messages to the local stack. */
+  /**
+   * The URL of the fake APIs, if Terraform's endpoint variables point to them. The run then sends its messages to the
+   * local stack.
+   */
   readonly standIn: URL | undefined;
   readonly #getToken: () => Promise<string | null | undefined>;
 
@@ -52,7 +55,7 @@ export class Google {
     if (findDefaultCredentials() === undefined) {
       throw new Error('No Google credentials were found. Run: gcloud auth application-default login');
     }
-    // It renews its token, which is valid for less time than a run takes.
+    // GoogleAuth renews the access token, which would otherwise expire during a run.
     const auth = new GoogleAuth({
       projectId: project,
       scopes: 'https://www.googleapis.com/auth/cloud-platform',
@@ -69,7 +72,10 @@ export class Google {
     return this.hosts.size > 0 && [...this.hosts].every((host) => host.endsWith('.googleapis.com'));
   }
 
-  /** Like `fetch` for an `https://API.googleapis.com/` URL. Without `quotaProject`, it names none, as gcloud does. */
+  /**
+   * Like `fetch` for an `https://API.googleapis.com/` URL. As in gcloud, no quota project is sent unless `quotaProject`
+   * is set.
+   */
   async send(url: string, { method, body, quotaProject }: Call): Promise<Response> {
     const origin = this.standIn?.origin;
     const target = new URL(origin ? url.replace(/^https:\/\/(\w+)\.googleapis\.com/, `${origin}/$1`) : url);
@@ -87,7 +93,8 @@ export class Google {
       ...(body !== undefined && { body }),
       responseType: 'text',
       timeout: 60_000,
-      // A repeated POST could report that its own project already exists.
+      // A POST is not retried, because the retry could fail with "already exists" for the project that the first
+      // attempt created.
       retryConfig: { retry: method === 'POST' ? 0 : 3 },
       validateStatus: (code) => code < 500 && code !== 429,
     });

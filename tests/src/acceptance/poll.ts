@@ -1,4 +1,4 @@
-/** Bounded waiting for the cloud. */
+/** Polls for a condition, with a timeout. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export const MINUTE_MS = 60_000;

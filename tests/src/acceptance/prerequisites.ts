@@ -12,7 +12,7 @@ export async function checkPrerequisites(
   billingAccount: string,
 ): Promise<void> {
   await checkRegion(config).catch((error: Error) => {
-    // The other lines are advice for an existing project.
+    // Keeps only the first line, because the rest is advice for an existing project.
     throw new Error(`--region: ${error.message.split('\n')[0]?.replace(/^.*?this file/, 'the run')}`);
   });
   await checkTerraform();
@@ -37,7 +37,7 @@ async function checkBillingAccount(google: Google, id: string): Promise<void> {
     if (open !== true) throw new Error(`The billing account ${id} is closed. ${advice}`);
   } catch (cause) {
     if (!(cause instanceof ApiError)) throw cause;
-    // Without a project, some logins cannot use the Billing API. Linking the account then finds any mistake.
+    // Some logins cannot use the Billing API without a project. A wrong account is then detected when it is linked.
     if (cause.reason === 'SERVICE_DISABLED') return;
     throw new Error(`Cannot read the billing account ${id}. ${advice}\n${cause.message}`, { cause });
   }

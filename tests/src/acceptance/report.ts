@@ -9,7 +9,7 @@ export type Result = Readonly<{
   seconds?: number;
 }>;
 
-/** The run fills this in as it goes, so that a failed run has a report too. */
+/** The run adds results as it progresses, so that a failed run has a report too. */
 export type Results = { steps: Result[]; assumptions: Result[]; traffic?: Traffic };
 
 type Facts = Readonly<{ project: string; region: string; commit: string; startedAt: Date }>;
@@ -71,14 +71,14 @@ function trafficSection({ report, arrivals }: Traffic): string[] {
   ];
 }
 
-/** Returns them in ascending order. */
+/** Returns the latencies in milliseconds, in ascending order. */
 function latenciesOf(arrivals: Traffic['arrivals']): number[] {
   const streamReadyMs = new Map<string, number>();
   const latencies = arrivals.map(
     ({ atMs, attributes: { deliveredAfter, originPublishTime = '', sequenceKey } }) => {
       let readyMs = Math.max(Date.parse(originPublishTime), Date.parse(deliveredAfter ?? originPublishTime));
       if (sequenceKey !== undefined) {
-        // A predecessor may be published minutes later, and that wait is not the toolkit's.
+        // A predecessor may be published minutes later, and that wait must not count as the toolkit's latency.
         readyMs = Math.max(readyMs, streamReadyMs.get(sequenceKey) ?? 0);
         streamReadyMs.set(sequenceKey, readyMs);
       }

@@ -21,7 +21,10 @@ import {
   typesOf,
 } from './model.ts';
 
-/** Values that the loader rejects but that released versions of the script deploy. They cause only a warning. */
+/**
+ * Returns a pattern for the values that the loader rejects but that released versions of the script deploy. They cause
+ * only a warning.
+ */
 function toleratedAs(path: string, format: Format): string {
   if (!path.startsWith('env.')) return '';
   if (format === FORMATS.text) return '.';
@@ -29,7 +32,7 @@ function toleratedAs(path: string, format: Format): string {
   return path === 'env.ORDER_MAX_ATTEMPTS' || path === 'env.ORDER_START' ? '^[1-9][0-9]*$' : '';
 }
 
-/** For the same reason, OUTBOX_RETENTION without an outbox causes only a warning. */
+/** OUTBOX_RETENTION without an outbox is only a warning, because released versions of the script deploy it. */
 const levelOf = ({ level, keys, unless }: LeveledRule): string =>
   keys.includes('env.OUTBOX_RETENTION') && unless.includes('env.OUTBOX=on') ? 'warning' : level;
 
@@ -38,7 +41,7 @@ const quote = (word: string | number): string =>
 
 const call = (...words: readonly (string | number)[]): string => `  ${words.map(quote).join(' ')}`;
 
-/** POSIX has no `\S`. */
+/** POSIX regular expressions have no `\S`. */
 const posix = (format: Format): string => patternOf(format).replaceAll('\\S', '[^[:space:]]');
 
 /** Replaces the keys of the config file in a message with the script's variables and options. */

@@ -1,6 +1,6 @@
 /** Writes data as HCL, in the layout of `terraform fmt`. */
 
-/** Leaves out the attributes that are undefined. */
+/** Converts a value to an HCL literal, omitting undefined attributes. */
 export function toHcl(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(toHcl).join(', ')}]`;
   if (typeof value !== 'object' || value === null)

@@ -1,4 +1,4 @@
-/** The views of the config model that the generators for Terraform and Bash share. */
+/** Data derived from the config model, shared by the Terraform and Bash generators. */
 import {
   fileRules,
   type Format,
@@ -12,7 +12,7 @@ import {
 
 export const HEADER = '# Generated from shared/src/config by `npm run generate`. Do not edit.';
 
-/** A `chain` rule is a warning that depends on the function in front. */
+/** A `chain` rule is a warning that depends on the upstream function. */
 export type LeveledRule = Required<Rule> & Readonly<{ level: 'error' | 'warning' | 'chain' }>;
 
 const withLevel = (level: LeveledRule['level'], rule: Rule): LeveledRule => {
@@ -28,7 +28,7 @@ export const RULES: readonly LeveledRule[] = [
 /** The policies that at least one kind of function accepts. */
 export const FUNCTION_POLICIES = Object.entries<Key>(POLICIES).filter(([, { kinds }]) => kinds?.length !== 0);
 
-/** The keys of those policies. `path` is `POLICY.NAME`. */
+/** The keys of `FUNCTION_POLICIES`. `path` is `POLICY.NAME`. */
 export const POLICY_KEYS = FUNCTION_POLICIES.flatMap(([policy, { keys = {} }]) =>
   Object.entries(keys).map(([name, { format = {}, required = false, variable = '' }]) => ({
     policy,

@@ -22,7 +22,7 @@ import {
   typesOf,
 } from './model.ts';
 
-/** The data of modules/policy/rules. */
+/** Returns the generated model.tf of modules/policy/rules. */
 export function rulesModule(): string {
   const conditions = new Set(RULES.flatMap((rule) => [...rule.keys, ...conditionsOf(rule)]));
   const parsed = [...conditions].map((source) => ({ source, ...parseCondition(source) }));
@@ -30,8 +30,8 @@ export function rulesModule(): string {
 }
 
 /**
- * Values that the loader rejects but that released versions of the stack module deploy, as patterns of their JSON. They
- * cause only a warning.
+ * Returns a pattern for the JSON of values that the loader rejects but that released versions of the stack module
+ * deploy. They cause only a warning.
  */
 function toleratedAt(path: string, format: Format | undefined): string | undefined {
   if (path.startsWith('functions.*.env.') && isDuration(format)) return '^"0[0-9]{1,8}[smhd]"$';
@@ -83,7 +83,7 @@ function* keyRows(parent: string, name: string, key: Omit<Key, 'description'>): 
   if (otherKeys !== undefined) yield* keyRows(`${path}.`, OTHER_VARIABLES, otherKeys);
 }
 
-/** The data of modules/config. */
+/** Returns the generated model.tf of modules/config. */
 export function configModule(): string {
   const formatOf = (format: Format): string =>
     toHcl({ pattern: patternOf(format), advice: adviceOf(format) });
@@ -118,7 +118,7 @@ ${attributes.join('')}  })
 `;
 }
 
-/** The policy variables of modules/guarantee, and their formats. */
+/** Returns the generated model.tf of modules/guarantee, with the policy variables and their formats. */
 export function guaranteeModule(): string {
   const inputs = FUNCTION_POLICIES.map(([policy]) => `${policy} = var.${snakeCase(policy)}`);
   const keys = POLICY_KEYS.map(({ policy, name, variable, required, format }) => ({

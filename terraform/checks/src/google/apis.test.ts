@@ -1,4 +1,7 @@
-/** The stand-in rejects what Google rejects. Without these rules, the checks of a deployment would pass too easily. */
+/**
+ * Tests that the fake Google APIs reject the same calls as Google. Otherwise the deployment checks would pass too
+ * easily.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { JsonObject } from '../module.ts';
@@ -17,7 +20,7 @@ function standIn(options: Options = {}) {
   return { clock, reply, status: (...call: Parameters<typeof reply>) => reply(...call)[0] };
 }
 
-test('an API of a new project works only after its operation and its delay', () => {
+test('in a new project, an API accepts calls only after the enable operation and a propagation delay', () => {
   const { clock, status } = standIn({ newProject: true, operationMs: 10, enableDelayMs: 10 });
   status(`POST serviceusage ${P}/services/pubsub.googleapis.com:enable`);
   const statuses = [0, 10, 20].map((now) => {
@@ -27,7 +30,7 @@ test('an API of a new project works only after its operation and its delay', () 
   assert.deepEqual(statuses, [403, 403, 200]);
 });
 
-test('the sixth service account of a minute is rejected', () => {
+test('creating a sixth service account within one minute fails with 429', () => {
   const { clock, status } = standIn({ accountsPerMinute: 5 });
   const create = (id: number) => status(`POST iam ${P}/serviceAccounts`, { accountId: `account-${id}` });
   assert.deepEqual([1, 2, 3, 4, 5, 6].map(create), [200, 200, 200, 200, 200, 429]);
@@ -35,7 +38,7 @@ test('the sixth service account of a minute is rejected', () => {
   assert.equal(create(6), 200);
 });
 
-test('a queue needs a region with Cloud Tasks, and a name that was not just deleted', () => {
+test('creating a queue fails in a region without Cloud Tasks, or with a recently deleted name', () => {
   const { status } = standIn();
   const queues = (region: string) => `${P}/locations/${region}/queues`;
   const create = (region: string) =>
@@ -45,7 +48,7 @@ test('a queue needs a region with Cloud Tasks, and a name that was not just dele
   assert.equal(create('europe-west1'), 400);
 });
 
-test('the default service comes first, and neither it nor a version with traffic can be deleted', () => {
+test('App Engine requires the default service first, and cannot delete it or a version with traffic', () => {
   const { status } = standIn();
   const services = 'appengine apps/other-project/services';
   status('POST cloudresourcemanager projects', { projectId: 'other-project' });
@@ -61,7 +64,7 @@ test('the default service comes first, and neither it nor a version with traffic
   );
 });
 
-test('a protected database cannot be deleted, and a deleted role keeps its ID', () => {
+test("a protected database cannot be deleted, and a deleted role's ID cannot be reused", () => {
   const { status } = standIn();
   const database = { locationId: 'eur3', deleteProtectionState: 'DELETE_PROTECTION_ENABLED' };
   status(`POST firestore ${P}/databases?databaseId=data`, database);
@@ -70,7 +73,7 @@ test('a protected database cannot be deleted, and a deleted role keeps its ID', 
   assert.deepEqual([createRole(), status(`DELETE iam ${P}/roles/tasks`), createRole()], [200, 200, 400]);
 });
 
-test('zero values are dropped, except in maps', () => {
+test('responses omit fields with zero values, except entries of maps', () => {
   const [, topic] = standIn().reply(`PUT pubsub ${P}/topics/orders`, {
     kmsKeyName: '',
     labels: { team: '' },

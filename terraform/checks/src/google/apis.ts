@@ -1,5 +1,5 @@
 /**
- * A stateful stand-in for the Google APIs that a deployment uses. It enforces documented rules that a deployment can
+ * A stateful fake of the Google APIs that a deployment uses. It enforces the documented rules that a deployment can
  * break, and returns resources with the server's defaults. It checks no permissions.
  */
 import { addApp, appEngine } from './app-engine.ts';
@@ -38,7 +38,7 @@ const monitoring: Api = {
       : { ...resource, etag: 'ACAB' },
 };
 
-/** By the first label of the API's host name. */
+/** The fake APIs, keyed by the first label of their host names. */
 export const APIS: Readonly<Record<string, Api>> = {
   appengine: appEngine,
   artifactregistry: { hasOperations: true },

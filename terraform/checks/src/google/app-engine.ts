@@ -17,7 +17,7 @@ import { projectNumber } from './projects.ts';
 import { listReply, save } from './standard-methods.ts';
 
 const MAX_VERSIONS = 210;
-/** Returned only with `view=FULL`. */
+/** The version fields that are returned only with `view=FULL`. */
 const FULL_VIEW_FIELDS = new Set(['envVariables', 'deployment', 'entrypoint', 'handlers', 'inboundServices']);
 
 /** An app comes with a staging bucket and a default service account. */

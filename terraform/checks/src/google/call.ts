@@ -9,7 +9,7 @@ export type Call = Readonly<{
   path: string;
   query: URLSearchParams;
   body: JsonObject;
-  /** The URL that the stand-in was reached at. */
+  /** The origin at which the client reached the fake server. */
   origin: string;
 }>;
 
@@ -61,7 +61,7 @@ export function updateMask({ body, query }: Call): readonly string[] {
 /** Applies a PATCH. A field that is in the mask but not in the body becomes null. */
 export function patched(resource: JsonObject, call: Call): JsonObject {
   const { body } = call;
-  // Pub/Sub wraps the resource, and sends the mask beside it.
+  // Pub/Sub nests the resource in the request body, next to the update mask.
   const source = call.api === 'pubsub' ? objectOf(body['subscription'] ?? body['topic']) : body;
   const copy = (to: JsonObject, from: JsonObject, [field = '', ...rest]: readonly string[]): JsonObject =>
     rest.length > 0 && (field in to || field in from)

@@ -1,4 +1,4 @@
-/** The state of the stand-in: resources, unfinished operations and the clock. */
+/** The state of the fake Google APIs: resources, unfinished operations and the clock. */
 import type { JsonObject } from '../module.ts';
 import type { Call, Reply } from './call.ts';
 
@@ -13,7 +13,7 @@ export type Options = Readonly<{
   newProject?: boolean;
   /** For how long an API still rejects calls after it was enabled. Default 0. */
   enableDelayMs?: number;
-  /** Google allows 5. Default: no limit. */
+  /** How many service accounts can be created per minute. Google allows 5. Default: no limit. */
   accountsPerMinute?: number;
   /** How long an operation takes. Its change is visible only afterwards. Default 0. */
   operationMs?: number | ((call: Call) => number);
@@ -21,7 +21,7 @@ export type Options = Readonly<{
   now?: () => number;
 }>;
 
-/** A call whose path has a project ID in place of a number or `-`, and no custom verb. */
+/** A normalized call. Its path has the project ID instead of a project number or `-`, and no custom verb. */
 export type Request = Call &
   Readonly<{
     /** The custom verb, or else the HTTP method. */

@@ -1,4 +1,4 @@
-/** The environment variables that point gcloud, Terraform and Google's provider at the stand-in, and nowhere else. */
+/** The environment variables that send all traffic of gcloud, Terraform and Google's provider to the fake APIs. */
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { APIS } from './apis.ts';
@@ -87,7 +87,7 @@ async function forTerraform(address: string, home: string): Promise<Environment>
     GOOGLE_OAUTH_ACCESS_TOKEN: 'made-up-token',
     TF_CLI_CONFIG_FILE: settings,
     CHECKPOINT_DISABLE: '1',
-    // A run is short: collecting its garbage early costs more CPU time than the memory is worth.
+    // Runs are short, so less frequent garbage collection saves CPU time at little cost in memory.
     GOGC: '800',
     GOMEMLIMIT: '600MiB',
   };

@@ -6,10 +6,10 @@ const APP_ENGINE_REGIONS = `asia-east1 asia-east2 asia-northeast1 asia-northeast
   asia-southeast1 asia-southeast2 australia-southeast1 europe-central2 europe-west1 europe-west2 europe-west3
   europe-west6 northamerica-northeast1 southamerica-east1 us-central1 us-east1 us-east4 us-west1 us-west2 us-west3
   us-west4`.split(/\s+/);
-/** Google has more. A few are enough to test with. */
+/** A subset of Google's regions, which is enough for the tests. */
 const ALL_REGIONS = [...APP_ENGINE_REGIONS, 'europe-north1', 'europe-west4', 'europe-west9', 'us-south1'];
 
-/** App Engine names two regions without their number. */
+/** App Engine omits the trailing number of europe-west1 and us-central1. */
 export const APP_ENGINE_LOCATIONS = APP_ENGINE_REGIONS.map((id) =>
   id.replace(/^(europe-west|us-central)1$/, '$1'),
 );

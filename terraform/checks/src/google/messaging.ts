@@ -43,7 +43,7 @@ export const pubsub: Api = {
         return field === undefined ? undefined : invalid(`The field '${field}' is not mutable.`);
       }
       case 'DELETE':
-        // The subscriptions of a deleted topic remain, and a new topic with its name does not get them back.
+        // Subscriptions outlive their deleted topic, and are not reattached to a new topic with the same name.
         for (const each of attachedTo(path)) {
           cloud.resources.set(`pubsub/${stringOf(each['name'])}`, { ...each, topic: '_deleted-topic_' });
         }

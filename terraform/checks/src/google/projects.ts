@@ -8,7 +8,9 @@ export const PROJECT = 'demo-project';
 export const PROJECT_NUMBER = '123456789012';
 
 const ENABLED_IN_NEW_PROJECTS = ['logging', 'monitoring', 'serviceusage', 'storage'];
-/** A person's login can call these for any project, because the calls are charged to the login's own client. */
+/**
+ * User credentials can call these APIs for any project, because the calls are charged to the OAuth client's project.
+ */
 const NEVER_DISABLED = new Set(['cloudbilling', 'cloudresourcemanager']);
 
 const serviceKey = (project: string, service: string): string =>
@@ -79,7 +81,7 @@ export const resourceManager: Api = {
       return [200, {}];
     }
     if (action !== 'testIamPermissions') return undefined;
-    // Google's roles have datastore.schemas.update in place of this permission.
+    // Google's roles grant datastore.schemas.update instead of datastore.indexes.update.
     const held = (body['permissions'] as string[]).filter((name) => name !== 'datastore.indexes.update');
     return listReply('permissions', held);
   },

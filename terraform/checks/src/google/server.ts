@@ -1,6 +1,6 @@
 /**
- * Serves the stand-in APIs (`apis.ts`) on loopback, for the real gcloud and for Google's real Terraform provider. The
- * server is also their proxy and metadata server, so a request to any other host ends here and is recorded.
+ * Serves the fake Google APIs (`apis.ts`) on loopback, for the real gcloud and Google's real Terraform provider. It
+ * also acts as their proxy and metadata server, so a request to any other host is blocked and recorded.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import type { Options, Resources } from './cloud.ts';
 import { createEnvironment } from './environment.ts';
 import { parseUpload } from './storage.ts';
 
-// The provider always requests these two, and works without them. They are rejected, but they are not strays.
+// The provider always makes these two requests, and works if they fail. They are rejected but not recorded in `strays`.
 const USER_INFO_HOST = 'openidconnect.googleapis.com:443';
 const DEFAULT_PROJECT_PATH = '/computeMetadata/v1/project/project-id';
 
@@ -39,7 +39,7 @@ export type GoogleApis = Readonly<{
   resources: Resources;
   /** Every call with the status of its reply, in order. */
   calls: readonly (Call & Readonly<{ status: number }>)[];
-  /** Requests for a host that is not one of the stand-in APIs. */
+  /** Requests for a host that is not one of the fake APIs. */
   strays: readonly string[];
   environment: Readonly<Record<string, string>>;
   close(): Promise<void>;
@@ -52,7 +52,7 @@ function parseBody(type: string, content: Buffer): JsonObject {
     : {};
 }
 
-/** Undefined if the request is for another host. */
+/** Returns undefined if the request is not for one of the fake APIs. */
 async function readCall(request: IncomingMessage, url: URL, address: string): Promise<Call | undefined> {
   const content = await buffer(request);
   const path = decodeURIComponent(url.pathname);
@@ -99,7 +99,7 @@ export async function googleApis(
   };
   server.on('request', (request, response) => {
     void reply(request)
-      // Not a 500, which clients would retry for minutes.
+      // Returns 400, because clients would retry a 500 for minutes.
       .catch((error: unknown) => failure(400, 'INTERNAL', String(error)))
       .then(([status, body]) =>
         response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body)),

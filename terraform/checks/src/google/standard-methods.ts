@@ -92,7 +92,10 @@ export function iamPolicy(cloud: Cloud, { action, key, body }: Request): Reply {
   return [200, { version, etag: 'ACAB', ...withoutZeroValues(read()) }];
 }
 
-/** Only the accounts of the stand-in's projects can be missing. Google's service agents always exist here. */
+/**
+ * Returns whether a member is a nonexistent service account of a fake project. Google's service agents always count as
+ * existing.
+ */
 function isMissing({ resources }: Cloud, member: string): boolean {
   const [, email, local, domain] = /^serviceAccount:((.+)@(.+)\.gserviceaccount\.com)$/.exec(member) ?? [];
   const project = domain === 'appspot' ? local : domain?.replace(/\.iam$/, '');

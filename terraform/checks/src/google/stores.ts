@@ -35,7 +35,10 @@ export const secretManager: Api = {
   },
 };
 
-/** Compute Engine and Cloud SQL are older than the standard methods: names are short, and operations have a status. */
+/**
+ * Compute Engine and Cloud SQL predate the standard methods. They use short resource names, and their operations have a
+ * `status` field.
+ */
 function olderMethod(cloud: Cloud, request: Request, isCollection: boolean, outputs: JsonObject): Reply {
   const { action, body, key, path } = request;
   const done: Reply = [200, { name: 'finished', status: 'DONE' }];

@@ -20,7 +20,7 @@ const SAGA = 'kind: saga, from: aaa, steps: [bbb], module: sagas.ts';
 const withFunction = (body: string): string => `functions: { one: { ${body} } }`;
 const withEnv = (env: string): string => withFunction(`${DEDUP}, env: { ${env} }`);
 
-/** The text of a file after `HEAD`, and the module's message. */
+/** Each case is the config text that follows `HEAD`, and the module's expected error message. */
 const MISTAKES: readonly (readonly [string, string])[] = [
   ['subscriber: {}', 'subscriber is not a known key. Use one of alerts, database, desk, functions,'],
   ['database.name: other', 'database.name is not a known key'],
@@ -119,25 +119,27 @@ async function errorsOf(text: string): Promise<string> {
   await writeFile(file, text);
   const { code, output } = await there!.run('.', 'plan', '-no-color');
   assert.equal(code, 1, output);
-  // A second error would be an expression that failed on the bad value.
+  // A second error would mean that an expression crashed on the invalid value.
   assert.equal(output.match(/^Error:/gm)?.length, 1, output);
   return output.replaceAll(/\s+/g, ' ');
 }
 
 for (const [text, message] of MISTAKES) {
-  test(`both reject: ${message}`, { skip }, async () => {
+  test(`the config module and the loader both reject the file with: ${message}`, { skip }, async () => {
     const errors = await errorsOf(HEAD + text);
     assert.ok(errors.includes(message), errors);
     await assert.rejects(async () => checkConfig(loadConfig(file)), /pubsub-guarantees\.yaml:\d+: /);
   });
 }
 
-test('the module needs a mapping with a project and a region', { skip }, async () => {
+test('the config module requires a mapping with a project and a region', { skip }, async () => {
   assert.match(await errorsOf(withFunction(DEDUP)), /project is required.* region is required/);
   assert.match(await errorsOf('just text'), /config must be a mapping/);
 });
 
-test('the module only warns about values that the loader rejects but that deploy', { skip }, async () => {
+test('the config module only warns about values that the loader rejects but that can be deployed', {
+  skip,
+}, async () => {
   const env = withEnv('DEDUP_LEASE: "030s", MAX_BYTES_IN_FLIGHT: "2000000"');
   await writeFile(file, `${HEAD}${env}\nserviceAccount: shop.example.com@appspot.gserviceaccount.com`);
   const output = outputOf(await there!.run('.', 'plan', '-no-color')).replaceAll(/\s+/g, ' ');

@@ -1,4 +1,7 @@
-/** The real doctor on what `deploy` creates in the stand-in for Google's APIs. Documents are in the Firestore emulator. */
+/**
+ * Runs the real doctor on the resources that `deploy` creates in the fake Google APIs. Documents are stored in the
+ * Firestore emulator.
+ */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -61,7 +64,7 @@ test('the doctor waits for the sweeps of a first deployment, and then passes', {
       if (key.startsWith('cloudscheduler/'))
         apis.resources.set(key, { ...job, lastAttemptTime: new Date().toISOString() });
   };
-  // The doctor's pause ends at once, with a run of each sweep.
+  // This clock skips the doctor's wait, and marks each sweep job as having run.
   const clock = {
     ...desk.clock,
     after: (_: number, wake: () => void) => (runSweeps(), desk.clock.after(0, wake)),
@@ -74,7 +77,8 @@ test('the doctor waits for the sweeps of a first deployment, and then passes', {
 
   assert.equal(exitCode, 0, report);
   assert.match(report, /^Not ready yet.*\nWaiting for sweeps to succeed\.\nChecks: /);
-  // The file has no notification channel and no subscriber of the target topics, and the stand-in has no metrics.
+  // These remarks are expected: the file has no notification channel or subscriber for the target topics, and the fake
+  // APIs have no metrics.
   const remarks = new Set(report.match(/^(Warning:|skipped) +\S+/gm)?.map((line) => line.replace(/ +/, ' ')));
   assert.deepEqual(
     remarks,

@@ -1,4 +1,7 @@
-/** Applies the stack to a new project with Google's provider: the order of the steps, the stub and the kept queues. */
+/**
+ * Applies the stack module to a new project with Google's provider. Tests the creation order, the App Engine stub and
+ * `keep_queues`.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -41,46 +44,54 @@ function assertOrder(output: string, ...steps: readonly string[]): void {
 const ENABLE_AND_WAIT = ['google_project_service', 'terraform_data.services', 'google_(?!project_service)'];
 
 describe('in a new project', { concurrency: true }, () => {
-  test('createApp adds a stub that leaves a later site alone', needsProvider, async (t) => {
-    const { apis, apply } = await newProject(t, ['wake']);
-    const subscriber = 'alerts: false\nsubscribers: { billing: { topic: orders, later: true } }\n';
-    const config = `${subscriber}republisher: { createApp: true, service: republisher }`;
-    const output = await apply(config);
-    assertOrder(output, ...ENABLE_AND_WAIT);
-    assertOrder(output, 'firestore_database', 'app_engine_application', 'google_cloud_tasks_queue\\.');
-    assertOrder(output, 'build_default', 'republisher.*build_grants', 'version.stub', 'version.version');
-    assert.deepEqual(apis.resources.get(STUB)?.['envVariables'], { PUBSUB_GUARANTEES_STUB: '1' });
+  test(
+    'createApp deploys a stub, and later applies do not affect a site that has replaced it',
+    needsProvider,
+    async (t) => {
+      const { apis, apply } = await newProject(t, ['wake']);
+      const subscriber = 'alerts: false\nsubscribers: { billing: { topic: orders, later: true } }\n';
+      const config = `${subscriber}republisher: { createApp: true, service: republisher }`;
+      const output = await apply(config);
+      assertOrder(output, ...ENABLE_AND_WAIT);
+      assertOrder(output, 'firestore_database', 'app_engine_application', 'google_cloud_tasks_queue\\.');
+      assertOrder(output, 'build_default', 'republisher.*build_grants', 'version.stub', 'version.version');
+      assert.deepEqual(apis.resources.get(STUB)?.['envVariables'], { PUBSUB_GUARANTEES_STUB: '1' });
 
-    const site = { ...apis.resources.get(DEFAULT_SERVICE), split: { allocations: { site: 1 } } };
-    apis.resources.set(DEFAULT_SERVICE, site).set(`${DEFAULT_SERVICE}/versions/site`, { id: 'site' });
-    assert.match(await apply(config), /^No changes/m);
-    apis.resources.delete(STUB);
-    await apply(config);
-    assert.deepEqual(apis.resources.get(DEFAULT_SERVICE), site);
+      const site = { ...apis.resources.get(DEFAULT_SERVICE), split: { allocations: { site: 1 } } };
+      apis.resources.set(DEFAULT_SERVICE, site).set(`${DEFAULT_SERVICE}/versions/site`, { id: 'site' });
+      assert.match(await apply(config), /^No changes/m);
+      apis.resources.delete(STUB);
+      await apply(config);
+      assert.deepEqual(apis.resources.get(DEFAULT_SERVICE), site);
 
-    const earlier = apis.calls.length;
-    await apply(`${subscriber}republisher: { service: republisher }`);
-    const writes = apis.calls
-      .slice(earlier)
-      .filter(({ api, method }) => api === 'appengine' && method !== 'GET');
-    assert.deepEqual(writes, []);
-  });
+      const earlier = apis.calls.length;
+      await apply(`${subscriber}republisher: { service: republisher }`);
+      const writes = apis.calls
+        .slice(earlier)
+        .filter(({ api, method }) => api === 'appengine' && method !== 'GET');
+      assert.deepEqual(writes, []);
+    },
+  );
 
-  test('kept queues get their API, but no republisher, grant or alert', needsProvider, async (t) => {
-    const { apis, there, apply } = await newProject(t, ['delay', 'wake']);
-    const config = 'subscribers: { billing: { topic: orders } }';
-    const output = await apply(config);
-    assertOrder(output, ...ENABLE_AND_WAIT);
-    assert.doesNotMatch(output, /module\.republisher|queue_iam_member|resource\.labels\.queue_id/);
-    assert.deepEqual([...apis.resources.keys()].filter((key) => key.startsWith('cloudtasks/')).toSorted(), [
-      'cloudtasks/projects/demo-project/locations/europe-west1/queues/delay',
-      'cloudtasks/projects/demo-project/locations/europe-west1/queues/wake',
-    ]);
-    assert.match(await apply(config), /^No changes/m);
+  test(
+    'keep_queues enables Cloud Tasks and creates the queues, but no republisher, grant or alert',
+    needsProvider,
+    async (t) => {
+      const { apis, there, apply } = await newProject(t, ['delay', 'wake']);
+      const config = 'subscribers: { billing: { topic: orders } }';
+      const output = await apply(config);
+      assertOrder(output, ...ENABLE_AND_WAIT);
+      assert.doesNotMatch(output, /module\.republisher|queue_iam_member|resource\.labels\.queue_id/);
+      assert.deepEqual([...apis.resources.keys()].filter((key) => key.startsWith('cloudtasks/')).toSorted(), [
+        'cloudtasks/projects/demo-project/locations/europe-west1/queues/delay',
+        'cloudtasks/projects/demo-project/locations/europe-west1/queues/wake',
+      ]);
+      assert.match(await apply(config), /^No changes/m);
 
-    const fifo = 'functions: { ledger: { kind: fifo, from: aaa, to: bbb, maxInstances: 3 } }';
-    const { resources } = await planStack(there, `${HEAD}${config}\n${fifo}`);
-    const ledger = resources.find(({ type }) => type === 'google_cloudfunctions2_function');
-    assert.equal(at(ledger?.values, 'service_config', 'max_instance_count'), 3);
-  });
+      const fifo = 'functions: { ledger: { kind: fifo, from: aaa, to: bbb, maxInstances: 3 } }';
+      const { resources } = await planStack(there, `${HEAD}${config}\n${fifo}`);
+      const ledger = resources.find(({ type }) => type === 'google_cloudfunctions2_function');
+      assert.equal(at(ledger?.values, 'service_config', 'max_instance_count'), 3);
+    },
+  );
 });

@@ -1,6 +1,6 @@
 /**
- * Local equals deployed. For each file in configs/, a running `dev`, the plan of Google's own provider and the dry run of
- * deploy/gcloud.sh have the same variables and subscription settings.
+ * Tests that local development matches a deployment. For each file in configs/, a running `dev`, the Terraform plan and
+ * the dry run of deploy/gcloud.sh must have the same variables and subscription settings.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -23,7 +23,7 @@ import { compare, type Settings, settingsOfApp, settingsOfDev, settingsOfFacts }
 
 /** The only values that may differ. */
 const ADDRESSES = [
-  // The emulators, and the switch that stops Google's clients from looking for a metadata server.
+  // The emulator addresses, and the variable that disables metadata server detection.
   /: (PUBSUB_EMULATOR_HOST|FIRESTORE_EMULATOR_HOST|CLOUD_TASKS_EMULATOR_HOST|LOCAL_STACK_CONTROL|METADATA_SERVER_DETECTION)$/,
   // A function's URL, and the account that calls it.
   /^subscription .*: (endpoint|audience|account)$/,
@@ -102,7 +102,7 @@ async function printDryRun(config: string): Promise<string> {
 const inDryRun = async (config: string): Promise<Settings> =>
   settingsOfFacts(factsOfDryRun(await printDryRun(config)));
 
-/** Desk's worker is not a function of the file. Under `dev`, it runs inside the stack's process. */
+/** Desk's worker is excluded, because it is not in the config file and `dev` runs it inside the stack's process. */
 const isSetting = (key: string): boolean =>
   !key.startsWith('function desk-worker: ') && !ADDRESSES.some((pattern) => pattern.test(key));
 
@@ -135,7 +135,9 @@ for (const name of ['defaults', 'variables']) {
   });
 }
 
-test('subscribers.yaml is the same in all three, and a planted difference is found', { skip }, async (t) => {
+test('subscribers.yaml has the same settings in dev, the plan and the dry run, and a planted change is detected', {
+  skip,
+}, async (t) => {
   const config = await readConfig('subscribers');
   const withoutSubscribers = config.slice(0, config.indexOf('subscribers:'));
   const [dev, plan, dryRun] = await Promise.all([
@@ -176,7 +178,7 @@ test('subscribers.yaml is the same in all three, and a planted difference is fou
   );
 });
 
-test('policies.yaml is the same in all three, with the grants on its return topics', {
+test('policies.yaml has the same settings in dev, the plan and the dry run, including return topic grants', {
   skip: skipUnlessEvery,
 }, async (t) => {
   const config = await readConfig('policies');

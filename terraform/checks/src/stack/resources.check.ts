@@ -1,4 +1,7 @@
-/** The stack creates only what the file needs, gives the user's code few rights, and keeps what holds messages. */
+/**
+ * Tests that the stack module creates only the resources that the config file needs, grants minimal rights to the
+ * user's code, and protects the resources that hold messages.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { parseDescription } from 'pubsub-guarantees/desk';
@@ -38,7 +41,7 @@ async function errorsOf(config: string): Promise<string> {
   return output.replaceAll(/\s+/g, ' ');
 }
 
-test('a subscriber without later needs no queue, republisher, bucket or build', { skip }, async () => {
+test('a subscriber without `later` needs no queue, republisher, bucket or build', { skip }, async () => {
   const plan = await planStack(
     there!,
     `${HEAD}subscribers: { billing: { topic: orders, once: true, inOrder: true } }`,
@@ -68,7 +71,9 @@ test('a subscriber without later needs no queue, republisher, bucket or build', 
   );
 });
 
-test('existing resources are not created, and later on Cloud Run adds two grants', { skip }, async (t) => {
+test('resources marked as existing are not created, and `later` on Cloud Run adds two grants', {
+  skip,
+}, async (t) => {
   const existing = (await terraform())!;
   t.after(async () => existing.close());
   outputOf(await initRoot(existing));
@@ -122,7 +127,9 @@ test('conflicting retention periods stop the plan', { skip }, async () => {
   );
 });
 
-test('after an apply, the same file changes nothing and a lossy change is rejected', { skip }, async () => {
+test('after an apply, the same file plans no changes, and a change that would lose messages is rejected', {
+  skip,
+}, async () => {
   const config = `topics: { orders: {} }
 functions: { once: { kind: dedup, from: signups, to: unique } }
 subscribers: { billing: { topic: orders, later: true } }

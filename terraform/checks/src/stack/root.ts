@@ -33,7 +33,10 @@ export async function runStackPlan({ folder, run }: Terraform, config: string): 
   return run(ROOT, 'plan', '-no-color', '-input=false', '-refresh=false', '-out=plan.out');
 }
 
-/** A value that is known only after the apply is left out. With `apply`, the plan is applied to find these values. */
+/**
+ * Plans the stack. Values that are known only after the apply are omitted, unless you pass `apply` to apply the plan
+ * too.
+ */
 export async function planStack(there: Terraform, config: string, apply?: 'apply'): Promise<StackPlan> {
   outputOf(await runStackPlan(there, config));
   const shown = outputOf(await there.run(ROOT, 'show', '-json', 'plan.out'));

@@ -28,7 +28,7 @@ export function settingsOfFacts(facts: Facts): Settings {
   return new Map(entries);
 }
 
-/** A plan has no endpoint yet for a push subscription, but it has the account. */
+/** A push subscription's endpoint is still unknown in a plan, so its service account also identifies it as push. */
 const deliveryOf = ({ endpoint, account }: Readonly<Record<string, string>>) => ({
   delivery: endpoint === '' && account === '' ? 'pull' : 'push',
 });

@@ -7,11 +7,11 @@ export type Assumption = Readonly<{
   title: string;
   /** Rejects if the assumption is wrong. It can resolve to a measurement for the report. */
   run(clients: Clients): Promise<string | void>;
-  /** Why a local run cannot show this. It still runs there, and the report says "not checked". */
+  /** Why a local run cannot verify this assumption. It still runs locally, but is reported as "not checked". */
   cloudOnly?: string;
 }>;
 
-/** Throws if the case was renamed, which happens at load time and so before the run creates anything. */
+/** Throws if no case has this title. This happens at load time, before the run creates any resource. */
 export function findCase<World>(cases: readonly Case<World>[], title: string): Case<World> {
   const found = cases.find((each) => each.title === title);
   if (found === undefined) throw new Error(`There is no conformance case "${title}".`);

@@ -15,7 +15,7 @@ const WRITERS = 20;
 const WRITES_EACH = 15;
 const STREAM_LENGTH = 300;
 
-/** For cases that use only the client and the collection `c`. */
+/** Runs conformance cases by title. The cases may use only the client and the collection `c`. */
 function conformance(...titles: readonly string[]): Assumption['run'] {
   const cases = titles.map((title) => findCase([...writeCases, ...batchWriteCases], title));
   return async ({ firestore }) => {

@@ -11,7 +11,7 @@ import { PUBSUB } from './pubsub.ts';
 
 export const ASSUMPTIONS: readonly Assumption[] = [...FIRESTORE, ...CLOUD_TASKS, ...PUBSUB, ...PLATFORM];
 
-/** Longer than the waits of any assumption, so that their own errors are reported. */
+/** Longer than any wait inside an assumption, so that the assumption's own timeout error is reported. */
 const LIMIT_MS = 25 * MINUTE_MS;
 
 export const titleOf = ({ service, title }: Assumption): string => `${service}: ${title}`;

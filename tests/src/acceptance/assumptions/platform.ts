@@ -20,7 +20,10 @@ function findFifo({ functions }: Clients['running']) {
   return fifo;
 }
 
-/** Calls `/wake` as the function's own tasks do. It returns 404 for an unknown stream, so this starts one. */
+/**
+ * Calls `/wake` as the function's own tasks do. It creates the stream first, because `/wake` returns 404 for an unknown
+ * stream.
+ */
 async function wakeStream(clients: Clients, key: string): Promise<void> {
   await sendStream(clients, key, 1);
   const { environment, consumer, source } = findFifo(clients.running);

@@ -20,7 +20,7 @@ async function forwardDeadLetter({ pubsub }: Clients): Promise<string> {
   const subscription = pubsub.subscription('billing');
   const [{ deadLetterPolicy = null, retryPolicy = null }] = await subscription.getMetadata();
   const second = { seconds: 1 };
-  // The deployed policies would take hours.
+  // Shortens the retry and dead-letter policies, because the deployed settings would take hours.
   await subscription.setMetadata({
     deadLetterPolicy: { ...deadLetterPolicy, maxDeliveryAttempts: 5 },
     retryPolicy: { minimumBackoff: second, maximumBackoff: second },

@@ -6,7 +6,7 @@ import { MINUTE_MS, poll } from '../poll.ts';
 /** Publishes the numbers 1 to `count`. Resolves to the seconds from the first publish to the last forwarded message. */
 export async function sendStream({ pubsub }: Clients, sequenceKey: string, count: number): Promise<number> {
   const arrived = new Map<string | undefined, Message>();
-  // The step with the demo's events created this subscription.
+  // The earlier step that sends the demo's events has created this subscription.
   const subscription = pubsub.subscription('fifo-out-sub').on('message', (message) => {
     if (message.attributes['sequenceKey'] === sequenceKey)
       arrived.set(message.attributes['sequence'], message);
