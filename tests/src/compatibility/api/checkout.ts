@@ -9,7 +9,9 @@ export const RELEASES = join(ROOT, 'tests/releases');
 export const LIBRARY = 'pubsub-guarantees';
 export const EMULATOR = 'pubsub-guarantees-emulator';
 
-/** The probed programs inherit nothing else, so that no variable of yours affects them. */
+/**
+ * The probed programs inherit only these environment variables, so that the developer's environment cannot affect them.
+ */
 export const ENVIRONMENT = {
   PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter),
   NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(tmpdir(), 'node-compile-cache'),

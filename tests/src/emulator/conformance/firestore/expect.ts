@@ -1,4 +1,4 @@
-/** Short forms for the cases, with assertions whose messages say what the server did instead. */
+/** Helpers for the Firestore cases. Their assertion messages describe the server's actual behavior. */
 import assert from 'node:assert/strict';
 import type { CollectionReference, QuerySnapshot } from '@google-cloud/firestore';
 import { status } from '@grpc/grpc-js';
@@ -8,7 +8,7 @@ import type { FirestoreWorld } from './world.ts';
 export type FirestoreCase = Case<FirestoreWorld>;
 type Code = keyof typeof status;
 
-/** Cases of one feature. */
+/** Returns a function that defines cases for one feature. */
 export const of =
   (feature: string) =>
   (title: string, source: string, run: FirestoreCase['run'], embeddedOnly?: string): FirestoreCase => ({
@@ -19,7 +19,10 @@ export const of =
     ...(embeddedOnly !== undefined && { embeddedOnly }),
   });
 
-/** The service does it, the embedded server says UNIMPLEMENTED and names it. */
+/**
+ * Defines a case for a feature that the service supports and the embedded server rejects with UNIMPLEMENTED and a
+ * message that names it.
+ */
 export const refusedHere = (
   title: string,
   source: string,
@@ -42,7 +45,7 @@ type Failure = Readonly<{ code?: number; details?: string; message?: string }>;
 const described = ({ code = -1, details, message }: Failure): string =>
   `${status[code] ?? 'an error'} (${details ?? message ?? 'without a message'})`;
 
-/** The call must answer this status. */
+/** Asserts that the call fails with this status code. */
 export async function refused(answer: Promise<unknown>, code: Code, what: string): Promise<Failure> {
   try {
     await answer;
@@ -54,7 +57,7 @@ export async function refused(answer: Promise<unknown>, code: Code, what: string
   assert.fail(`${what} is answered OK, not ${code}`);
 }
 
-/** The call must answer OK. */
+/** Asserts that the call succeeds. */
 export async function accepted<T>(answer: Promise<T>, what: string): Promise<T> {
   try {
     return await answer;
@@ -63,7 +66,7 @@ export async function accepted<T>(answer: Promise<T>, what: string): Promise<T> 
   }
 }
 
-/** The IDs of what a query found, in its order. */
+/** Returns the IDs of a query's results, in order. */
 export const ids = ({ docs }: QuerySnapshot): string => docs.map(({ id }) => id).join();
 
 export async function found(query: Readonly<{ get(): Promise<QuerySnapshot> }>, want: string): Promise<void> {
@@ -71,7 +74,7 @@ export async function found(query: Readonly<{ get(): Promise<QuerySnapshot> }>, 
   assert.equal(seen, want, `it found "${seen}", not "${want}"`);
 }
 
-/** Writes documents of the collection `c` by their IDs, and gives the collection. */
+/** Writes documents to the collection `c`, keyed by ID, and returns the collection. */
 export async function fill(
   { db }: FirestoreWorld,
   docs: Readonly<Record<string, object>>,
@@ -82,7 +85,10 @@ export async function fill(
   return db.collection('c');
 }
 
-/** Whether it has settled within this much time, in which this process had a processor at each look. */
+/**
+ * Returns whether the promise settles within `withinMs`. The time is counted in timer ticks, so time without CPU does
+ * not count.
+ */
 export async function settles(promise: Promise<unknown>, withinMs: number): Promise<boolean> {
   const every = Math.min(withinMs, LOOK_MS);
   let looks = Math.ceil(withinMs / every);
@@ -99,14 +105,14 @@ export async function settles(promise: Promise<unknown>, withinMs: number): Prom
   return isSettled;
 }
 
-/** A busy machine makes fewer looks. */
+/** The tick interval. A busy machine fires fewer ticks, which extends the wait. */
 const LOOK_MS = 10;
 
-/** Runs `work` at once so many times. */
+/** Runs `work` `count` times concurrently. */
 export const atOnce = <T>(count: number, work: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, i) => work(i)));
 
-/** Plain values as they are on the wire. */
+/** These functions encode plain values in the API's wire format. */
 export const int = (value: number | string): object => ({ integerValue: String(value) });
 export const double = (value: number): object => ({ doubleValue: value });
 export const text = (value: string): object => ({ stringValue: value });

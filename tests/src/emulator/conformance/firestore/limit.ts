@@ -1,4 +1,4 @@
-/** A documented limit as two cases: at it, what is written is accepted; one beyond it is refused. */
+/** Tests a documented limit with two cases: a write at the limit is accepted, and a write beyond it is rejected. */
 import { accepted, type FirestoreCase, type of, refused } from './expect.ts';
 import type { FirestoreWorld } from './world.ts';
 
@@ -6,7 +6,7 @@ export const write = ({ commit, doc }: FirestoreWorld, path: string, fields: obj
   commit({ update: { name: doc(path), fields } });
 
 type Make = ReturnType<typeof of>;
-/** What is written at the limit, and what is written beyond it. */
+/** `at` is the write at the limit, and `beyond` is the write that exceeds it. */
 export function limit(
   make: Make,
   what: string,

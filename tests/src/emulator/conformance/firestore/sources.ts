@@ -1,8 +1,8 @@
-/** The documents that the cases are taken from. */
+/** The documents that the cases cite. */
 const NODE = 'https://cloud.google.com/nodejs/docs/reference/firestore/latest/firestore';
 export const AGGREGATE_FIELD = `${NODE}/aggregatefield`;
 
-/** Every method of the API, with what it says of itself. */
+/** The reference documentation for every method of the API. */
 export const METHODS =
   'https://docs.cloud.google.com/java/docs/reference/google-cloud-firestore/latest/com.google.firestore.v1.FirestoreGrpc.FirestoreFutureStub';
 export const CODES =
@@ -32,7 +32,7 @@ export const TYPES = 'https://firebase.google.com/docs/firestore/manage-data/dat
 export const SIZE = 'https://firebase.google.com/docs/firestore/storage-size';
 export const VECTORS = 'https://firebase.google.com/docs/firestore/vector-search';
 export const PIPELINES = 'https://firebase.google.com/docs/firestore/pipelines/pipelines-overview';
-/** Users' words for an error that no document of the service words. */
+/** A user report of an error message that Google does not document. */
 export const REPORTED = 'https://firebeast.dev/tips/too-many-index-entries-for-entity';
 export const TTL = 'https://cloud.google.com/firestore/docs/ttl';
 export const CONTENTION = 'https://docs.cloud.google.com/firestore/docs/transaction-data-contention';

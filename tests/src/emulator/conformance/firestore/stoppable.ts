@@ -1,17 +1,20 @@
 /**
- * Work on contended documents, with a limit of its own: a slow server does not end it, and its cases run beside others.
+ * Runs work on contended documents with its own time limit, because a slow server may never finish and these cases run
+ * alongside others.
  */
 import assert from 'node:assert/strict';
 import type { Transaction } from '@google-cloud/firestore';
 import { settles } from './expect.ts';
 
-/** Of the work, and of the transactions that are in flight when it is stopped. */
+/**
+ * The time limit for the work. `GRACE_MS` is the limit for transactions that are still in flight when it is stopped.
+ */
 const LIMIT_MS = 25_000;
 const GRACE_MS = 20_000;
 
 export type Stopped = () => boolean;
 
-/** Runs the work; what has not ended within the limit gets the signal to stop, and the case fails. */
+/** Runs the work. If it exceeds the time limit, it is signalled to stop and the case fails. */
 export async function within(
   run: (stopped: Stopped) => Promise<unknown>,
   what: string,
@@ -25,12 +28,12 @@ export async function within(
   }
   isOver = true;
   const seen = done();
-  // A client may not be closed with transactions in flight: they would fail where no code sees the error.
+  // Waits for transactions in flight, because closing the client would make them fail with unhandled errors.
   await settles(work, GRACE_MS);
   assert.fail(`${what} did not end within ${LIMIT_MS / 1_000} s: ${seen}`);
 }
 
-/** The function of a transaction, which ends at its next attempt when it is to stop. */
+/** Wraps a transaction callback so that its next attempt throws after the work is stopped. */
 export const unless =
   <T>(stopped: Stopped, run: (transaction: Transaction) => Promise<T>) =>
   async (transaction: Transaction): Promise<T> => {

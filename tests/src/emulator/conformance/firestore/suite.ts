@@ -1,4 +1,7 @@
-/** Firestore in native mode, Standard edition: every method that server clients use, by what its documentation says. */
+/**
+ * The conformance suite for Firestore in Native mode, Standard edition. It covers the documented behavior of every
+ * method that server clients use.
+ */
 import type { Suite } from '../case.ts';
 import { aggregationCases } from './cases/aggregations.ts';
 import { batchWriteCases } from './cases/batch-writes.ts';
@@ -60,7 +63,7 @@ export const firestoreSuite: Suite<FirestoreWorld> = {
     ...vectorCases,
     ...ttlCases,
     ...databaseCases,
-    // Last, because a slow server is slow for its neighbours, too.
+    // These run last, because they can slow the server down for other cases.
     ...contentionCases,
   ],
 };

@@ -1,4 +1,4 @@
-/** A transaction as plain calls, which hold it open for as long as a case wants. */
+/** Raw transaction calls, which let a case keep a transaction open for as long as it needs. */
 import { int } from './expect.ts';
 import type { FirestoreWorld } from './world.ts';
 

@@ -1,6 +1,6 @@
 /**
- * What a case has in its hands: a server, real clients of it, plain gRPC calls, and time. The embedded server is on a
- * clock that `pass` moves; Google's emulator is asked in a project of the case's own, and `pass` waits.
+ * The fixture of a Firestore case: a server, real clients, raw gRPC calls and a clock. On the embedded server, `pass`
+ * advances the clock. On Google's emulator, each case uses its own project and `pass` waits in real time.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { Firestore, type Settings } from '@google-cloud/firestore';
@@ -9,7 +9,7 @@ import { manualClock } from '../../../../../emulator/src/manual-clock.ts';
 import type { World } from '../case.ts';
 import { connect, type Calls } from './calls.ts';
 
-/** Documents of this collection group expire by this field, where the server has policies. */
+/** The TTL policy's collection group and field, on servers that support TTL policies. */
 export const EXPIRING = { collectionGroup: 'sessions', field: 'expiresAt' };
 
 export type FirestoreWorld = World &
@@ -17,20 +17,20 @@ export type FirestoreWorld = World &
   Readonly<{
     /** A client of the default database. */
     db: Firestore;
-    /** Another client, with a connection of its own. */
+    /** Creates another client with its own connection. */
     client(settings?: Settings): Firestore;
-    /** A client of a database whose indexes are the automatic ones only. */
+    /** Returns a client of a database that has only the automatic indexes. */
     unindexed(): Promise<Firestore>;
     project: string;
     /** `projects/P/databases/(default)`. */
     database: string;
     /** The full name of a document of the default database by its path. */
     doc(path: string): string;
-    /** Commits writes as they are on the wire. */
+    /** Commits writes in the API's wire format. */
     commit(...writes: readonly object[]): Promise<Answered>;
     /** Milliseconds since the epoch, on the server's clock. */
     now(): number;
-    /** Lets the server's time go on. */
+    /** Advances the server's time. */
     pass(milliseconds: number): Promise<void>;
   }>;
 
@@ -43,7 +43,7 @@ type Parts = Pick<FirestoreWorld, 'now' | 'pass'> &
   Readonly<{ unindexed(): Promise<string>; end(): Promise<void> }>;
 
 export async function embeddedWorld(): Promise<FirestoreWorld> {
-  // Google's emulator knows no time but the real one, so that both begin now.
+  // Starts at the current time, to match Google's emulator, which only supports real time.
   const clock = manualClock(Date.now());
   const server = await startFirestore({ clock, ttl: [EXPIRING], indexes: { mode: 'off' } });
   const others: Awaited<ReturnType<typeof startFirestore>>[] = [];
@@ -51,7 +51,7 @@ export async function embeddedWorld(): Promise<FirestoreWorld> {
     now: clock.now,
     async pass(milliseconds) {
       clock.advance(milliseconds);
-      // What fell due may be on its way to a client.
+      // Waits briefly, because events that became due may still be in transit to a client.
       await wait(5);
     },
     async unindexed() {
@@ -81,7 +81,8 @@ function world(address: string, project: string, { now, pass, unindexed, end }: 
   const clients: Firestore[] = [];
   let db: Firestore | undefined;
   const clientAt = (at: string, settings: Settings = {}): Firestore => {
-    // The client reads the variable when it is made, and with it needs no credentials; there is no metadata server.
+    // The client reads FIRESTORE_EMULATOR_HOST when it is created, and then needs no credentials. There is no metadata
+    // server to detect.
     process.env['FIRESTORE_EMULATOR_HOST'] = at;
     process.env['METADATA_SERVER_DETECTION'] = 'none';
     const made = new Firestore({ projectId: project, ...settings });
@@ -91,7 +92,7 @@ function world(address: string, project: string, { now, pass, unindexed, end }: 
   return {
     ...calls,
     get db() {
-      // Cases that only make plain calls do without.
+      // Created lazily, because cases that only make raw calls need no client.
       db ??= clientAt(address);
       return db;
     },

@@ -1,4 +1,4 @@
-/** The ways to a server: the real client, unary calls by the name of their method, and streams. */
+/** The ways to call a Pub/Sub server: the real client, unary calls by method name, and streams. */
 import { PubSub } from '@google-cloud/pubsub';
 import {
   type Client,
@@ -22,9 +22,9 @@ export type Stream = Readonly<{
   send(request: Partial<StreamingPullRequest>): void;
   responses: StreamingPullResponse[];
   received(): readonly ReceivedMessage[];
-  /** Ends our side. */
+  /** Closes the client's side of the stream. */
   end(): void;
-  /** The status that the stream has ended with: 0 is OK. */
+  /** Resolves with the stream's final status code. 0 is OK. */
   ended: Promise<number>;
 }>;
 
@@ -32,7 +32,7 @@ export type Calls = Readonly<{
   pubsub: PubSub;
   /** A unary method of Publisher, Subscriber, SchemaService or IAMPolicy. Rejects with the status as `code`. */
   call(method: string, request: Fields): Promise<Answer>;
-  /** A StreamingPull, its first request sent. */
+  /** Opens a StreamingPull and sends its first request. */
   stream(first: Partial<StreamingPullRequest>): Stream;
 }>;
 
@@ -43,7 +43,7 @@ type Unary = (
 ) => void;
 type Duplex = () => ClientDuplexStream<Partial<StreamingPullRequest>, StreamingPullResponse>;
 
-/** Longer than any of the servers waits for a first message: an answer that does not come is a failure of the case. */
+/** Longer than any server waits for a first message. A missing response fails the case. */
 const DEADLINE_MS = 50_000;
 const ANY_SIZE = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 };
 
@@ -72,7 +72,7 @@ export function throughClient(pubsub: PubSub): Connection {
 }
 
 export function connect(address: string, project: string): Connection {
-  // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+  // Without this, the client probes for Google's metadata server and logs a warning.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const pubsub = new PubSub({ apiEndpoint: address, projectId: project });
   const clients = new Map<ServiceDefinition, Client>();

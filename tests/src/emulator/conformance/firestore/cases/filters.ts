@@ -1,4 +1,4 @@
-/** What filters find: every operator, what null, NaN and missing fields do, and how filters go together. */
+/** Filter results: every operator, the handling of null, NaN and missing fields, and combinations of filters. */
 import { FieldPath, Filter, type Query, Timestamp } from '@google-cloud/firestore';
 import { type FirestoreCase, fill, found, int, of } from '../expect.ts';
 import { QUERIES, RANGES } from '../sources.ts';
@@ -137,7 +137,7 @@ export const filterCases: readonly FirestoreCase[] = [
     await found(db.collection('c').where('n', '>', Number(big - 1n)), 'a');
   }),
   make(
-    'With filters on several fields a document lacking one of them is not found',
+    'Range filters on several fields exclude documents that lack any of those fields',
     RANGES,
     async (world) => {
       const c = await fill(world, { a: { n: 1, k: 1 }, b: { n: 1 }, c: { k: 1 } });

@@ -43,11 +43,15 @@ export const indexCases: readonly FirestoreCase[] = [
       assert.match(details, /The query requires an index/);
     }),
   ),
-  make('A collection group needs no index without filters and orders', INDEXES, async ({ unindexed }) => {
-    await accepted((await unindexed()).collectionGroup('c').get(), 'the query');
-  }),
   make(
-    'A filter on a collection group: without its exemption it answers FAILED_PRECONDITION',
+    'A collection group query without filters or ordering needs no index',
+    INDEXES,
+    async ({ unindexed }) => {
+      await accepted((await unindexed()).collectionGroup('c').get(), 'the query');
+    },
+  ),
+  make(
+    'A filtered collection group query without an index exemption returns FAILED_PRECONDITION',
     INDEXES,
     async ({ unindexed }) => {
       const group = (await unindexed()).collectionGroup('c');
@@ -55,7 +59,7 @@ export const indexCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A sum with a filter on another field: without its index it answers FAILED_PRECONDITION',
+    'A sum with a filter on another field returns FAILED_PRECONDITION without its index',
     AGGREGATIONS,
     async ({ unindexed }) => {
       const filtered = (await unindexed()).collection('c').where('a', '==', 1);
@@ -75,12 +79,16 @@ export const indexCases: readonly FirestoreCase[] = [
       'a count that needs one',
     );
   }),
-  make('A query that lacks its index is refused in a transaction, too', INDEXES, async ({ unindexed }) => {
-    const db = await unindexed();
-    const asked = db.runTransaction(
-      (transaction) => transaction.get(db.collection('c').where('a', '==', 1).orderBy('b')),
-      { maxAttempts: 1 },
-    );
-    await refused(asked, 'FAILED_PRECONDITION', 'the query');
-  }),
+  make(
+    'A query without its index also returns FAILED_PRECONDITION in a transaction',
+    INDEXES,
+    async ({ unindexed }) => {
+      const db = await unindexed();
+      const asked = db.runTransaction(
+        (transaction) => transaction.get(db.collection('c').where('a', '==', 1).orderBy('b')),
+        { maxAttempts: 1 },
+      );
+      await refused(asked, 'FAILED_PRECONDITION', 'the query');
+    },
+  ),
 ];

@@ -1,4 +1,4 @@
-/** Listen as it is on the wire. */
+/** The Listen method, tested with raw gRPC messages. */
 import assert from 'node:assert/strict';
 import type { Answer, Listening } from '../calls.ts';
 import { type FirestoreCase, of } from '../expect.ts';
@@ -25,7 +25,7 @@ const add = (stream: Listening, database: string, collectionId: string, more: ob
 
 export const listenStreamCases: readonly FirestoreCase[] = [
   make(
-    'A target is answered ADD, its documents, CURRENT, then a snapshot of the stream',
+    'A new target receives ADD, its documents, CURRENT and then a resume token',
     LISTEN_CHANGES,
     async ({ db, listen, database }) => {
       await db.doc('c/a').set({});
@@ -45,7 +45,7 @@ export const listenStreamCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A target that is removed is answered REMOVE, and hears nothing more',
+    'A removed target receives REMOVE and no further changes',
     LISTEN_CHANGES,
     async ({ db, listen, database }) => {
       const stream = listen();
@@ -71,7 +71,7 @@ export const listenStreamCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A target whose query is not legal is removed with INVALID_ARGUMENT as the cause',
+    'A target with an invalid query is removed with INVALID_ARGUMENT as the cause',
     LISTEN_CHANGES,
     async ({ listen, database }) => {
       const stream = listen();
@@ -81,7 +81,7 @@ export const listenStreamCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A target that is resumed hears what has changed since',
+    'A resumed target receives the changes since its resume token',
     LISTEN_CHANGES,
     async ({ db, listen, database }) => {
       const first = listen();

@@ -1,15 +1,15 @@
-/** What a listener of the client hears. */
+/** The snapshots that the client's listeners receive. */
 import assert from 'node:assert/strict';
 import type { DocumentSnapshot, Firestore, Query, QuerySnapshot } from '@google-cloud/firestore';
 import { type FirestoreCase, ids, of } from '../expect.ts';
 import { LISTEN } from '../sources.ts';
 
 const make = of('Listening');
-/** In looks, of which a process that gets no time makes none. */
+/** Counted in poll intervals, so that time in which the process gets no CPU does not count. */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 200;
 
-/** Everything that a listener received, and a wait for what it shall receive. */
+/** Records a listener's snapshots, and provides a way to wait for an expected snapshot. */
 function watch<S>(start: (next: (snapshot: S) => void, fail: (error: Error) => void) => () => void) {
   const seen: S[] = [];
   let [notify, failed] = [(): void => {}, undefined as Error | undefined];
@@ -51,7 +51,7 @@ const shows = (want: string) => (snapshot: QuerySnapshot) => ids(snapshot) === w
 
 export const listenCases: readonly FirestoreCase[] = [
   make(
-    'A document listener first hears the document, then each change, then its deletion',
+    'A document listener receives the initial state, each change and the deletion',
     LISTEN,
     async ({ db }) => {
       const watched = watchDoc(db, 'c/a');
@@ -65,35 +65,43 @@ export const listenCases: readonly FirestoreCase[] = [
       watched.stop();
     },
   ),
-  make('A query listener hears what is there, comes, changes and goes', LISTEN, async ({ db }) => {
-    await db.doc('c/a').set({ n: 1 });
-    const watched = watchQuery(db.collection('c').where('n', '<', 5).orderBy('n'));
-    await watched.until(shows('a'), 'a');
-    await db.doc('c/b').set({ n: 0 });
-    await watched.until(shows('b,a'), 'b,a');
-    await db.doc('c/b').set({ n: 3 });
-    await watched.until(shows('a,b'), 'a,b');
-    await db.doc('c/a').set({ n: 9 });
-    await watched.until(shows('b'), 'b: a does not fit any more');
-    await db.doc('c/b').delete();
-    await watched.until(shows(''), 'nothing');
-    watched.stop();
-  }),
-  make('A query that finds nothing is heard at once', LISTEN, async ({ db }) => {
+  make(
+    'A query listener receives existing, added, modified and removed documents',
+    LISTEN,
+    async ({ db }) => {
+      await db.doc('c/a').set({ n: 1 });
+      const watched = watchQuery(db.collection('c').where('n', '<', 5).orderBy('n'));
+      await watched.until(shows('a'), 'a');
+      await db.doc('c/b').set({ n: 0 });
+      await watched.until(shows('b,a'), 'b,a');
+      await db.doc('c/b').set({ n: 3 });
+      await watched.until(shows('a,b'), 'a,b');
+      await db.doc('c/a').set({ n: 9 });
+      await watched.until(shows('b'), 'b: a does not fit any more');
+      await db.doc('c/b').delete();
+      await watched.until(shows(''), 'nothing');
+      watched.stop();
+    },
+  ),
+  make('A listener on an empty query receives an initial snapshot', LISTEN, async ({ db }) => {
     const watched = watchQuery(db.collection('c'));
     const first = await watched.until(shows(''), 'a first snapshot');
     assert.equal(first.docChanges().length, 0);
     watched.stop();
   }),
-  make('With a limit, what leaves makes room for the next', LISTEN, async ({ db }) => {
-    for (const [i, id] of ['a', 'b', 'c'].entries()) await db.doc(`c/${id}`).set({ n: i });
-    const watched = watchQuery(db.collection('c').orderBy('n').limit(2));
-    await watched.until(shows('a,b'), 'a,b');
-    await db.doc('c/a').delete();
-    await watched.until(shows('b,c'), 'b,c');
-    watched.stop();
-  }),
-  make('A commit is heard as a whole', LISTEN, async ({ db }) => {
+  make(
+    'A listener with a limit receives the next document when a result is deleted',
+    LISTEN,
+    async ({ db }) => {
+      for (const [i, id] of ['a', 'b', 'c'].entries()) await db.doc(`c/${id}`).set({ n: i });
+      const watched = watchQuery(db.collection('c').orderBy('n').limit(2));
+      await watched.until(shows('a,b'), 'a,b');
+      await db.doc('c/a').delete();
+      await watched.until(shows('b,c'), 'b,c');
+      watched.stop();
+    },
+  ),
+  make('A listener receives all writes of a commit in one snapshot', LISTEN, async ({ db }) => {
     const watched = watchQuery(db.collection('c'));
     await watched.until(shows(''), 'a first snapshot');
     const batch = db.batch();
@@ -103,7 +111,7 @@ export const listenCases: readonly FirestoreCase[] = [
     assert.equal(watched.seen.length, 2, `it heard ${watched.seen.map(ids).join(' | ')}`);
     watched.stop();
   }),
-  make('A document of another collection is not heard', LISTEN, async ({ db }) => {
+  make('A listener ignores documents in other collections', LISTEN, async ({ db }) => {
     const watched = watchQuery(db.collection('c'));
     await watched.until(shows(''), 'a first snapshot');
     await db.doc('d/a').set({});
@@ -112,14 +120,14 @@ export const listenCases: readonly FirestoreCase[] = [
     assert.equal(watched.seen.length, 2);
     watched.stop();
   }),
-  make('A collection group is listened to', LISTEN, async ({ db }) => {
+  make('A listener works on a collection group', LISTEN, async ({ db }) => {
     const watched = watchQuery(db.collectionGroup('g'));
     await watched.until(shows(''), 'a first snapshot');
     await db.doc('p/1/g/a').set({});
     await watched.until(shows('a'), 'a');
     watched.stop();
   }),
-  make('A transaction is heard when it commits', LISTEN, async ({ db }) => {
+  make("A listener receives a transaction's writes when it commits", LISTEN, async ({ db }) => {
     const watched = watchDoc(db, 'c/a');
     await watched.until((snapshot) => !snapshot.exists, 'that it is missing');
     await db.runTransaction(async (transaction) => {

@@ -1,4 +1,4 @@
-/** Names of collections and documents: the documented limits, and what is refused. */
+/** The documented limits on collection and document names, and invalid names. */
 import { accepted, type FirestoreCase, of, refused } from '../expect.ts';
 import { limit, write } from '../limit.ts';
 import { QUOTAS } from '../sources.ts';
@@ -10,7 +10,7 @@ const refusedName = (what: string, at: string): FirestoreCase =>
     await refused(write(world, at), 'INVALID_ARGUMENT', at);
   });
 const deep = (levels: number): string => Array.from({ length: levels }, () => 'c/d').join('/');
-/** A path of so many bytes, of IDs that are not too long themselves. */
+/** Returns a path of `bytes` bytes in which no single ID is too long. */
 const long = (bytes: number): string =>
   `${['a', 'b', 'c'].map((id) => id.repeat(1_400)).join('/')}/${'d'.repeat(bytes - 4_203)}`;
 
@@ -37,7 +37,8 @@ export const nameLimitCases: readonly FirestoreCase[] = [
     ['1,501 bytes', [`${'x'.repeat(1_501)}/a`]],
   ),
   ...limit(name, 'Subcollections', QUOTAS, ['100 levels', [deep(100)]], ['101 levels', [deep(101)]]),
-  // Whether the database is counted is not said: both are clear of it either way.
+  // The documentation does not say whether the database name counts, so both sizes are far enough from the limit either
+  // way.
   ...limit(
     name,
     'A document name of 6 KiB',
@@ -53,7 +54,7 @@ export const nameLimitCases: readonly FirestoreCase[] = [
   refusedName('A collection ID that matches __.*__', '__c__/a'),
   refusedName('An empty document ID', 'c/'),
   refusedName('The name of a collection', 'c'),
-  name('IDs with other characters are accepted', QUOTAS, async (world) => {
+  name('IDs with unusual but valid characters are accepted', QUOTAS, async (world) => {
     for (const id of ['...', '__a', 'a__', '_', ' ', 'ü', '🙂', 'a.b', '`', '"', '#%?&', '0']) {
       await accepted(write(world, `c/${id}`), `the ID ${id}`);
     }

@@ -1,4 +1,4 @@
-/** Orders: across types, ties, directions, and the order that a filter implies. */
+/** Sort order: across types, ties, directions, and the order that a filter implies. */
 import assert from 'node:assert/strict';
 import { FieldPath, FieldValue, type Firestore, GeoPoint, Timestamp } from '@google-cloud/firestore';
 import { type FirestoreCase, fill, found, int, of, refused } from '../expect.ts';
@@ -8,7 +8,10 @@ import type { FirestoreWorld } from '../world.ts';
 const make = of('Orders');
 const NAME = FieldPath.documentId();
 
-/** Writes the values in reverse, under IDs that say nothing, and answers in which order they are found. */
+/**
+ * Writes the values under IDs that do not follow their order, and asserts that queries return them in the given order
+ * and in reverse.
+ */
 async function sorted(world: FirestoreWorld, values: readonly unknown[]): Promise<void> {
   const { db } = world;
   const batch = db.batch();
@@ -26,7 +29,7 @@ const order = (title: string, values: (db: Firestore) => readonly unknown[], sou
 
 export const orderCases: readonly FirestoreCase[] = [
   order(
-    'Types: null, boolean, NaN, number, timestamp, string, bytes, reference, geo point, array, vector, map',
+    'Types sort as null, boolean, NaN, number, timestamp, string, bytes, reference, geo point, array, vector, map',
     (db) => [
       null,
       false,
@@ -42,8 +45,8 @@ export const orderCases: readonly FirestoreCase[] = [
       {},
     ],
   ),
-  order('Booleans: false before true', () => [false, true]),
-  order('Numbers: integers and doubles mixed by their value, NaN first', () => [
+  order('Booleans sort false before true', () => [false, true]),
+  order('Integers and doubles sort together by value, with NaN first', () => [
     Number.NaN,
     -Infinity,
     -1.5,
@@ -54,28 +57,43 @@ export const orderCases: readonly FirestoreCase[] = [
     2 ** 53,
     Infinity,
   ]),
-  order('Timestamps by time', () => [
+  order('Timestamps sort chronologically', () => [
     new Timestamp(-1, 0),
     new Timestamp(0, 0),
     new Timestamp(0, 1_000),
     new Timestamp(1, 0),
   ]),
-  order('Strings by their UTF-8 bytes', () => ['', 'A', 'Z', 'a', 'aa', 'b', 'é', '\u{ffff}', '\u{1f600}']),
-  order('Bytes by bytes', () => [Buffer.alloc(0), Buffer.from([1]), Buffer.from([1, 0]), Buffer.from([255])]),
-  order('References by collection, then document ID', (db) => [
+  order('Strings sort by their UTF-8 bytes', () => [
+    '',
+    'A',
+    'Z',
+    'a',
+    'aa',
+    'b',
+    'é',
+    '\u{ffff}',
+    '\u{1f600}',
+  ]),
+  order('Byte values sort lexicographically', () => [
+    Buffer.alloc(0),
+    Buffer.from([1]),
+    Buffer.from([1, 0]),
+    Buffer.from([255]),
+  ]),
+  order('References sort by collection and then by document ID', (db) => [
     db.doc('c/a'),
     db.doc('c/a/s/1'),
     db.doc('c/b'),
     db.doc('d/a'),
   ]),
-  order('Geo points by latitude, then longitude', () => [
+  order('Geo points sort by latitude and then by longitude', () => [
     new GeoPoint(-90, 5),
     new GeoPoint(0, -5),
     new GeoPoint(0, 5),
     new GeoPoint(90, -180),
   ]),
-  order('Arrays by their elements, a shorter one first', () => [[], [1], [1, 1], [1, 2], [2], ['a']]),
-  order('Maps by their sorted keys, then values, a shorter one first', () => [
+  order('Arrays sort by their elements and then by length', () => [[], [1], [1, 1], [1, 2], [2], ['a']]),
+  order('Maps sort by their sorted keys, then by their values, then by size', () => [
     {},
     { a: 1 },
     { a: 1, b: 1 },
@@ -83,11 +101,11 @@ export const orderCases: readonly FirestoreCase[] = [
     { b: 0 },
   ]),
   order(
-    'Vectors by their number of dimensions, then by elements',
+    'Vectors sort by their number of dimensions and then by their elements',
     () => [[9], [1, 1], [1, 2], [0, 0, 0]].map((each) => FieldValue.vector(each)),
     VECTORS,
   ),
-  make('Without an order documents come by their names', QUERY, async (world) => {
+  make('Without orderBy, documents sort by name', QUERY, async (world) => {
     await found(await fill(world, { b: {}, a: {}, B: {}, '10': {}, '9': {} }), '10,9,B,a,b');
   }),
   make('Ties are broken by name', QUERY, async (world) => {
@@ -96,7 +114,7 @@ export const orderCases: readonly FirestoreCase[] = [
   make('Ties of a descending order are broken by name, descending', QUERY, async (world) => {
     await found((await fill(world, { b: { n: 1 }, a: { n: 1 }, c: { n: 0 } })).orderBy('n', 'desc'), 'b,a,c');
   }),
-  make('Several orders, in their directions', QUERY, async (world) => {
+  make('Several orderBy clauses each apply their own direction', QUERY, async (world) => {
     const c = await fill(world, {
       a: { n: 1, k: 1 },
       b: { n: 1, k: 2 },
@@ -105,45 +123,53 @@ export const orderCases: readonly FirestoreCase[] = [
     });
     await found(c.orderBy('n', 'desc').orderBy('k'), 'c,d,a,b');
   }),
-  make('A document without the field of the order is not found', QUERY, async (world) => {
+  make('orderBy excludes documents that lack the field', QUERY, async (world) => {
     await found((await fill(world, { a: { n: 1 }, b: {}, c: { n: null } })).orderBy('n'), 'c,a');
   }),
-  make('A range orders by its field', QUERY, async (world) => {
+  make('A range filter implies an order by its field', QUERY, async (world) => {
     await found((await fill(world, { a: { n: 3 }, b: { n: 2 }, c: { n: 1 } })).where('n', '>', 0), 'c,b,a');
   }),
-  make('Ranges on several fields order by the fields’ names', RANGES, async (world) => {
-    const c = await fill(world, { a: { n: 1, k: 3 }, b: { n: 2, k: 2 }, c: { n: 3, k: 1 } });
-    await found(c.where('n', '>', 0).where('k', '>', 0), 'c,b,a');
-  }),
-  make('An order comes before the one that a range implies', RANGES, async (world) => {
-    const c = await fill(world, { a: { n: 1, k: 3 }, b: { n: 2, k: 2 }, c: { n: 3, k: 1 } });
-    await found(c.where('k', '>', 0).orderBy('n'), 'a,b,c');
-  }),
-  make('By __name__, ascending', QUERY, async (world) => {
+  make(
+    'Range filters on several fields imply an order by those fields, alphabetically',
+    RANGES,
+    async (world) => {
+      const c = await fill(world, { a: { n: 1, k: 3 }, b: { n: 2, k: 2 }, c: { n: 3, k: 1 } });
+      await found(c.where('n', '>', 0).where('k', '>', 0), 'c,b,a');
+    },
+  ),
+  make(
+    'An explicit orderBy takes precedence over the order that a range filter implies',
+    RANGES,
+    async (world) => {
+      const c = await fill(world, { a: { n: 1, k: 3 }, b: { n: 2, k: 2 }, c: { n: 3, k: 1 } });
+      await found(c.where('k', '>', 0).orderBy('n'), 'a,b,c');
+    },
+  ),
+  make('orderBy sorts by __name__ in ascending order', QUERY, async (world) => {
     await found((await fill(world, { b: {}, a: {}, c: {} })).orderBy(NAME), 'a,b,c');
   }),
-  // Legal by the reference of the query. Whether it needs an index is said in the cases on indexes.
-  make('By __name__, descending', QUERY, async (world) => {
+  // The query reference allows this. The index cases cover whether it needs an index.
+  make('orderBy sorts by __name__ in descending order', QUERY, async (world) => {
     await found((await fill(world, { b: {}, a: {}, c: {} })).orderBy(NAME, 'desc'), 'c,b,a');
   }),
-  make('By __name__ against the direction of the order before it', QUERY, async (world) => {
+  make('orderBy __name__ can use the opposite direction from the previous orderBy', QUERY, async (world) => {
     await found(
       (await fill(world, { b: { n: 1 }, a: { n: 1 }, c: { n: 0 } })).orderBy('n', 'desc').orderBy(NAME),
       'a,b,c',
     );
   }),
-  make('By a nested field', QUERY, async (world) => {
+  make('orderBy sorts by a nested field', QUERY, async (world) => {
     await found(
       (await fill(world, { a: { m: { x: 2 } }, b: { m: { x: 1 } }, c: { m: 1 } })).orderBy('m.x'),
       'b,a',
     );
   }),
-  make('A collection group is ordered by the whole name', QUERY, async ({ db }) => {
+  make('A collection group sorts by the full document path', QUERY, async ({ db }) => {
     for (const path of ['p/2/g/a', 'p/1/g/b', 'g/z']) await db.doc(path).set({ path });
     const seen = (await db.collectionGroup('g').get()).docs.map(({ ref }) => ref.path);
     assert.deepEqual(seen, ['g/z', 'p/1/g/b', 'p/2/g/a']);
   }),
-  make('The same field twice in the order answers INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
+  make('Ordering by the same field twice returns INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
     const orderBy = [1, 2].map(() => ({ field: { fieldPath: 'f' }, direction: 'ASCENDING' }));
     const request = {
       parent: `${database}/documents`,
@@ -151,7 +177,7 @@ export const orderCases: readonly FirestoreCase[] = [
     };
     await refused(call('RunQuery', request), 'INVALID_ARGUMENT', 'an order by f, f');
   }),
-  make('Integers and doubles that are equal tie', TYPES, async ({ db, commit, doc }) => {
+  make('An integer and a double with the same value sort as a tie', TYPES, async ({ db, commit, doc }) => {
     const write = (id: string, n: object): object => ({ update: { name: doc(`c/${id}`), fields: { n } } });
     await commit(write('b', int(3)), write('a', { doubleValue: 3 }));
     await found(db.collection('c').orderBy('n'), 'a,b');

@@ -5,7 +5,10 @@ import { QUOTAS, SIZE } from '../sources.ts';
 import type { FirestoreWorld } from '../world.ts';
 
 const size = of('Limits of size');
-/** The name c/a has 20 bytes, each field name 2, each string one more than its characters, the document 32. */
+/**
+ * Returns a document of `total` bytes. The name c/a counts as 20 bytes, each field name as 2, each string as its length
+ * plus 1, and the document adds 32.
+ */
 const strings = (total: number): readonly [string, object] => [
   'c/a',
   { f: text('x'.repeat(600_000)), g: text('x'.repeat(total - 600_000 - 58)) },
@@ -30,13 +33,13 @@ export const sizeLimitCases: readonly FirestoreCase[] = [
     ['1 MiB - 89 bytes', one({ bytesValue: Buffer.alloc(VALUE) })],
     ['one byte more', one({ bytesValue: Buffer.alloc(VALUE + 1) })],
   ),
-  size('A document that grows past 1 MiB by an update answers INVALID_ARGUMENT', SIZE, async (world) => {
+  size('An update that grows a document past 1 MiB returns INVALID_ARGUMENT', SIZE, async (world) => {
     const { commit, doc } = world;
     await write(world, ...strings(MIB - 10));
     const update = { name: doc('c/a'), fields: { h: text('too much') } };
     await refused(commit({ update, updateMask: { fieldPaths: ['h'] } }), 'INVALID_ARGUMENT', 'the update');
   }),
-  size('A document that grows past 1 MiB by a transform answers INVALID_ARGUMENT', SIZE, async (world) => {
+  size('A transform that grows a document past 1 MiB returns INVALID_ARGUMENT', SIZE, async (world) => {
     const { commit, doc } = world;
     await write(world, ...strings(MIB - 5));
     const fieldTransforms = [{ fieldPath: 'n', increment: int(1) }];
@@ -49,7 +52,7 @@ export const sizeLimitCases: readonly FirestoreCase[] = [
   size('A request of less than 10 MiB is accepted', QUOTAS, async (world) => {
     await accepted(world.commit(...megabytes(world, 10)), 'ten documents of 1 MB');
   }),
-  size('A request of more than 10 MiB answers INVALID_ARGUMENT', QUOTAS, async (world) => {
+  size('A request of more than 10 MiB returns INVALID_ARGUMENT', QUOTAS, async (world) => {
     await refused(world.commit(...megabytes(world, 11)), 'INVALID_ARGUMENT', 'eleven documents of 1 MB');
   }),
 ];

@@ -1,4 +1,4 @@
-/** Transactions, one at a time: what they see, how they end, and what their calls answer. */
+/** Transactions without contention: their reads, commits, rollbacks and errors. */
 import assert from 'node:assert/strict';
 import { accepted, type FirestoreCase, of, refused } from '../expect.ts';
 import { METHODS, QUOTAS, TRANSACTIONS } from '../sources.ts';
@@ -7,7 +7,7 @@ import { begin, commit, read, rollback, setting } from '../transaction.ts';
 const make = of('Transactions');
 
 export const transactionCases: readonly FirestoreCase[] = [
-  make('A transaction reads, then writes what it read plus one', TRANSACTIONS, async ({ db }) => {
+  make('A transaction can read a value and increment it', TRANSACTIONS, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     await db.runTransaction(async (transaction) => {
       const { n } = (await transaction.get(db.doc('c/a'))).data() ?? {};
@@ -15,14 +15,14 @@ export const transactionCases: readonly FirestoreCase[] = [
     });
     assert.equal((await db.doc('c/a').get()).get('n'), 2);
   }),
-  make('Nothing of a transaction is seen before its commit', TRANSACTIONS, async (world) => {
+  make("A transaction's writes are not visible before its commit", TRANSACTIONS, async (world) => {
     const transaction = await begin(world);
     await read(world, transaction, 'c/a');
     assert.equal((await world.db.doc('c/a').get()).exists, false);
     await commit(world, transaction, setting(world, 'c/a', 1), setting(world, 'c/b', 1));
     assert.equal((await world.db.collection('c').get()).size, 2);
   }),
-  make('Nothing of a transaction whose function throws is kept', TRANSACTIONS, async ({ db }) => {
+  make('A transaction whose callback throws writes nothing', TRANSACTIONS, async ({ db }) => {
     const failing = db.runTransaction(async (transaction) => {
       transaction.set(db.doc('c/a'), { n: 1 });
       throw new Error('no');
@@ -30,7 +30,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     await assert.rejects(failing, /no/);
     assert.equal((await db.doc('c/a').get()).exists, false);
   }),
-  make('A write of a transaction that fails fails all of them', TRANSACTIONS, async ({ db }) => {
+  make('One failed write in a transaction fails all of its writes', TRANSACTIONS, async ({ db }) => {
     const failing = db.runTransaction(async (transaction) => {
       transaction.set(db.doc('c/a'), { n: 1 });
       transaction.create(db.doc('c/b'), {});
@@ -49,7 +49,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     assert.ok(transaction, 'no answer had the transaction');
     await accepted(commit(world, transaction, setting(world, 'c/a', 1)), 'its commit');
   }),
-  make('A query in a transaction sees what is committed', TRANSACTIONS, async ({ db }) => {
+  make('A query in a transaction returns committed documents', TRANSACTIONS, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     const size = await db.runTransaction(async (transaction) => {
       const { docs } = await transaction.get(db.collection('c').where('n', '>', 0).orderBy('n').limit(5));
@@ -59,7 +59,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     assert.equal(size, 1);
     assert.equal((await db.doc('c/a').get()).get('seen'), true);
   }),
-  make('An aggregation in a transaction is computed', TRANSACTIONS, async ({ db }) => {
+  make('An aggregation works in a transaction', TRANSACTIONS, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     const seen = await db.runTransaction(async (transaction) =>
       (await transaction.get(db.collection('c').count())).data(),
@@ -67,7 +67,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     assert.equal(seen.count, 1);
   }),
   make(
-    'A read-only transaction sees one state, whatever is written meanwhile',
+    'A read-only transaction reads a consistent snapshot despite concurrent writes',
     TRANSACTIONS,
     async (world) => {
       const { db } = world;
@@ -88,17 +88,17 @@ export const transactionCases: readonly FirestoreCase[] = [
       assert.deepEqual(seen, [1, 1, 1]);
     },
   ),
-  make('A write in a read-only transaction answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('A write in a read-only transaction returns INVALID_ARGUMENT', METHODS, async (world) => {
     const transaction = await begin(world, { readOnly: {} });
     await read(world, transaction, 'c/a');
     await refused(commit(world, transaction, setting(world, 'c/a', 1)), 'INVALID_ARGUMENT', 'a write');
   }),
-  make('A commit after the rollback answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('A commit after a rollback returns INVALID_ARGUMENT', METHODS, async (world) => {
     const transaction = await begin(world);
     await rollback(world, transaction);
     await refused(commit(world, transaction, setting(world, 'c/a', 1)), 'INVALID_ARGUMENT', 'the commit');
   }),
-  make('A second commit of a transaction answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('A second commit of a transaction returns INVALID_ARGUMENT', METHODS, async (world) => {
     const transaction = await begin(world);
     await commit(world, transaction, setting(world, 'c/a', 1));
     await refused(
@@ -107,20 +107,20 @@ export const transactionCases: readonly FirestoreCase[] = [
       'the second commit',
     );
   }),
-  make('A read in a transaction that never was answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('A read with an unknown transaction ID returns INVALID_ARGUMENT', METHODS, async (world) => {
     await refused(read(world, Buffer.from('nonsense'), 'c/a'), 'INVALID_ARGUMENT', 'the read');
   }),
-  make('Rollback of a transaction that never was answers INVALID_ARGUMENT', METHODS, async (world) => {
+  make('Rollback with an unknown transaction ID returns INVALID_ARGUMENT', METHODS, async (world) => {
     await refused(rollback(world, Buffer.from('nonsense')), 'INVALID_ARGUMENT', 'the rollback');
   }),
   make(
-    'BeginTransaction in a name that is no database answers INVALID_ARGUMENT',
+    'BeginTransaction with an invalid database name returns INVALID_ARGUMENT',
     METHODS,
     async ({ one }) => {
       await refused(one('BeginTransaction', { database: 'projects/p' }), 'INVALID_ARGUMENT', 'projects/p');
     },
   ),
-  make('A retry names the transaction that it follows, and is done', METHODS, async (world) => {
+  make('A transaction that is started with retryTransaction can commit', METHODS, async (world) => {
     const first = await begin(world);
     await read(world, first, 'c/a');
     await rollback(world, first);
@@ -129,7 +129,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     await accepted(commit(world, second, setting(world, 'c/a', 1)), 'the commit of the retry');
   }),
   make(
-    'A transaction that is idle for 60 s has expired',
+    'A transaction expires after 60 s without activity',
     QUOTAS,
     async (world) => {
       const transaction = await begin(world);
@@ -148,7 +148,7 @@ export const transactionCases: readonly FirestoreCase[] = [
     'waits two minutes',
   ),
   make(
-    'A transaction of more than 270 s has expired, although it was in use',
+    'A transaction expires after 270 s even if it is active',
     QUOTAS,
     async (world) => {
       const transaction = await begin(world);

@@ -1,4 +1,4 @@
-/** What the server calculates from a field's value. */
+/** Field transforms, which the server computes from a field's current value. */
 import assert from 'node:assert/strict';
 import { FieldValue } from '@google-cloud/firestore';
 import { accepted, atOnce, double, type FirestoreCase, int, list, of, refused, text } from '../expect.ts';
@@ -7,7 +7,7 @@ import type { FirestoreWorld } from '../world.ts';
 
 const make = of('Transforms');
 
-/** The values after one commit of these transforms; `before` are the fields of the document before. */
+/** Commits the transforms and returns the resulting values. `before` contains the document's initial fields. */
 async function transformed(world: FirestoreWorld, before: object | undefined, ...transforms: object[]) {
   const name = world.doc('c/a');
   if (before !== undefined) await world.commit({ update: { name, fields: before } });
@@ -70,18 +70,22 @@ export const transformCases: readonly FirestoreCase[] = [
       assert.deepEqual(results[0]?.[type], value, `the result is ${JSON.stringify(results[0])}`);
     }),
   ),
-  make('append_missing_elements appends in order, each once, and answers null', TRANSFORMS, async (world) => {
-    const before = { f: list(int(1), text('a')) };
-    const appendMissingElements = { values: [double(1), int(2), int(2), text('a'), int(0)] };
-    const { field, results } = await transformed(world, before, { appendMissingElements });
-    const values = (field['arrayValue'] as { values: Stored[] }).values;
-    assert.deepEqual(
-      values.map((value) => value['integerValue'] ?? value['stringValue']),
-      ['1', 'a', '2', '0'],
-    );
-    assert.equal(results[0]?.['valueType'], 'nullValue');
-  }),
-  make('append_missing_elements makes an array of what is missing or none', TRANSFORMS, async (world) => {
+  make(
+    'append_missing_elements appends each new element once, in order, and returns null',
+    TRANSFORMS,
+    async (world) => {
+      const before = { f: list(int(1), text('a')) };
+      const appendMissingElements = { values: [double(1), int(2), int(2), text('a'), int(0)] };
+      const { field, results } = await transformed(world, before, { appendMissingElements });
+      const values = (field['arrayValue'] as { values: Stored[] }).values;
+      assert.deepEqual(
+        values.map((value) => value['integerValue'] ?? value['stringValue']),
+        ['1', 'a', '2', '0'],
+      );
+      assert.equal(results[0]?.['valueType'], 'nullValue');
+    },
+  ),
+  make('append_missing_elements replaces a non-array value with an array', TRANSFORMS, async (world) => {
     const { field } = await transformed(
       world,
       { f: int(1) },
@@ -90,7 +94,7 @@ export const transformCases: readonly FirestoreCase[] = [
     assert.equal((field['arrayValue'] as { values: Stored[] }).values.length, 1);
   }),
   make(
-    'remove_all_from_array removes every equal element, also of the other number type',
+    'remove_all_from_array removes every equal element, whether integer or double',
     TRANSFORMS,
     async (world) => {
       const before = { f: list(int(1), int(2), double(1), text('1')) };
@@ -117,7 +121,7 @@ export const transformCases: readonly FirestoreCase[] = [
     );
   }),
   make(
-    'All kinds of transforms go together in one write, beside plain fields',
+    'One write can combine several kinds of transforms with plain fields',
     TRANSFORMS,
     async ({ db, now }) => {
       await db.doc('c/a').set({ n: 1, tags: ['a', 'b'], old: true, m: { k: 1.5 } });
@@ -149,35 +153,35 @@ export const transformCases: readonly FirestoreCase[] = [
     );
     assert.equal(new Set(times).size, 1, times.join());
   }),
-  make('None of 100 increments at once is lost', TRANSFORMS, async ({ db }) => {
+  make('100 concurrent increments are all applied', TRANSFORMS, async ({ db }) => {
     await atOnce(100, () => db.doc('c/a').set({ n: FieldValue.increment(1) }, { merge: true }));
     assert.equal((await db.doc('c/a').get()).get('n'), 100);
   }),
-  make('increment of a string operand answers INVALID_ARGUMENT', TRANSFORMS, async (world) => {
+  make('increment with a string operand returns INVALID_ARGUMENT', TRANSFORMS, async (world) => {
     await refused(
       transformed(world, undefined, { increment: text('1') }),
       'INVALID_ARGUMENT',
       'a string operand',
     );
   }),
-  make('maximum of a string operand answers INVALID_ARGUMENT', TRANSFORMS, async (world) => {
+  make('maximum with a string operand returns INVALID_ARGUMENT', TRANSFORMS, async (world) => {
     await refused(
       transformed(world, undefined, { maximum: text('1') }),
       'INVALID_ARGUMENT',
       'a string operand',
     );
   }),
-  make('A transform of a reserved field name answers INVALID_ARGUMENT', TRANSFORMS, async (world) => {
+  make('A transform of a reserved field name returns INVALID_ARGUMENT', TRANSFORMS, async (world) => {
     const answer = transformed(world, undefined, { fieldPath: '__f__', increment: int(1) });
     await refused(answer, 'INVALID_ARGUMENT', 'the field __f__');
   }),
   make('500 transforms of one document in one commit are accepted', QUOTAS, async (world) => {
     await accepted(transformed(world, undefined, ...transforms(500)), '500 transforms');
   }),
-  make('501 transforms of one document in one commit answer INVALID_ARGUMENT', QUOTAS, async (world) => {
+  make('501 transforms of one document in one commit return INVALID_ARGUMENT', QUOTAS, async (world) => {
     await refused(transformed(world, undefined, ...transforms(501)), 'INVALID_ARGUMENT', '501 transforms');
   }),
-  make('The limit of 500 transforms holds for each document by itself', QUOTAS, async ({ commit, doc }) => {
+  make('The limit of 500 transforms applies to each document separately', QUOTAS, async ({ commit, doc }) => {
     const write = (path: string): object => ({
       transform: { document: doc(path), fieldTransforms: transforms(300) },
     });

@@ -12,7 +12,7 @@ const { collectionGroup, field } = EXPIRING;
 
 export const ttlCases: readonly FirestoreCase[] = [
   ttl(
-    'A document is deleted within 24 hours after the time in its field',
+    'A document is deleted within 24 hours after the time in its TTL field',
     TTL,
     async ({ db, now, pass }) => {
       await db.doc(`${collectionGroup}/a`).set({ [field]: Timestamp.fromMillis(now() + DAY_MS) });
@@ -24,7 +24,7 @@ export const ttlCases: readonly FirestoreCase[] = [
     NO_POLICY,
   ),
   ttl(
-    'A document that has expired is found until it is deleted',
+    'An expired document is still readable until it is deleted',
     TTL,
     async ({ db, now, pass }) => {
       await db.doc(`${collectionGroup}/a`).set({ [field]: Timestamp.fromMillis(now() - 1) });
@@ -35,7 +35,7 @@ export const ttlCases: readonly FirestoreCase[] = [
     NO_POLICY,
   ),
   ttl(
-    'A time that is moved on in time keeps the document',
+    'Extending the TTL field before the expiry keeps the document',
     TTL,
     async ({ db, now, pass }) => {
       const doc = db.doc(`${collectionGroup}/a`);
@@ -47,7 +47,7 @@ export const ttlCases: readonly FirestoreCase[] = [
     NO_POLICY,
   ),
   ttl(
-    'A field that is no timestamp never expires',
+    'A document whose TTL field is missing or not a timestamp never expires',
     TTL,
     async ({ db, now, pass }) => {
       await db.doc(`${collectionGroup}/a`).set({ [field]: now() - DAY_MS });
@@ -58,7 +58,7 @@ export const ttlCases: readonly FirestoreCase[] = [
     NO_POLICY,
   ),
   ttl(
-    'The documents of subcollections stay',
+    "An expired document's subcollections are not deleted",
     TTL,
     async ({ db, now, pass }) => {
       await db.doc(`${collectionGroup}/a`).set({ [field]: Timestamp.fromMillis(now()) });
@@ -70,7 +70,7 @@ export const ttlCases: readonly FirestoreCase[] = [
     NO_POLICY,
   ),
   ttl(
-    'Other collections do not expire',
+    'Documents in collections without a TTL policy do not expire',
     TTL,
     async ({ db, now, pass }) => {
       await db.doc('c/a').set({ [field]: Timestamp.fromMillis(now() - DAY_MS) });

@@ -1,4 +1,4 @@
-/** The types of values, and those that may not be written. */
+/** Value types, and invalid values. */
 import assert from 'node:assert/strict';
 import { double, type FirestoreCase, int, list, map, of, refused, text } from '../expect.ts';
 import { limit, write } from '../limit.ts';
@@ -17,7 +17,7 @@ const badValue = (what: string, given: object, source = TYPES): FirestoreCase =>
   });
 
 export const valueCases: readonly FirestoreCase[] = [
-  value('Every type of value is kept as it is', TYPES, async ({ commit, one: first, doc }) => {
+  value('Every value type is stored and returned unchanged', TYPES, async ({ commit, one: first, doc }) => {
     const fields = {
       array: list(int(1), map({ k: list(int(2)) })),
       boolean: { booleanValue: true },
@@ -46,24 +46,20 @@ export const valueCases: readonly FirestoreCase[] = [
     assert.equal(seen['string']?.['stringValue'], '\u0000 ü 🙂');
     assert.equal(seen['double']?.['doubleValue'], 1);
   }),
-  value(
-    'A timestamp is kept to the microsecond, rounded down',
-    TYPES,
-    async ({ commit, one: first, doc }) => {
-      const at = { timestampValue: { seconds: '1700000000', nanos: 123_456_789 } };
-      await commit({ update: { name: doc('c/a'), fields: { at } } });
-      const seen = (await first('GetDocument', { name: doc('c/a') }))['fields'] as Record<
-        string,
-        { timestampValue: { nanos: number } }
-      >;
-      assert.equal(seen['at']?.timestampValue.nanos, 123_456_000);
-    },
-  ),
+  value('A timestamp is truncated to microseconds', TYPES, async ({ commit, one: first, doc }) => {
+    const at = { timestampValue: { seconds: '1700000000', nanos: 123_456_789 } };
+    await commit({ update: { name: doc('c/a'), fields: { at } } });
+    const seen = (await first('GetDocument', { name: doc('c/a') }))['fields'] as Record<
+      string,
+      { timestampValue: { nanos: number } }
+    >;
+    assert.equal(seen['at']?.timestampValue.nanos, 123_456_000);
+  }),
   badValue('An array in an array', list(list(int(1)))),
   badValue('A value without a type', {}),
   badValue('A latitude of 90.1', { geoPointValue: { latitude: 90.1, longitude: 0 } }),
   badValue('A longitude of -180.1', { geoPointValue: { latitude: 0, longitude: -180.1 } }),
-  badValue('A reference that is no document', { referenceValue: 'c/a' }),
+  badValue('A reference that is not a full document name', { referenceValue: 'c/a' }),
   badValue('A timestamp after the year 9999', { timestampValue: { seconds: '253402300800', nanos: 0 } }),
   badValue('A timestamp with negative nanoseconds', { timestampValue: { seconds: '0', nanos: -1 } }),
   ...limit(

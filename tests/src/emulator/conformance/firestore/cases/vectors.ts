@@ -37,22 +37,22 @@ export const vectorCases: readonly FirestoreCase[] = [
       async (world) => assert.deepEqual(await ids(nearest(await filled(world), measure)), wanted),
     ),
   ),
-  search('findNearest by DOT_PRODUCT answers the largest product first', VECTORS, async (world) => {
+  search('findNearest by DOT_PRODUCT returns the largest product first', VECTORS, async (world) => {
     const [first] = await ids(nearest(await filled(world), 'DOT_PRODUCT'));
     assert.equal(first, 'long');
   }),
-  search('findNearest answers at most as many as its limit', VECTORS, async (world) =>
+  search('findNearest returns at most limit results', VECTORS, async (world) =>
     assert.deepEqual(await ids(nearest(await filled(world), 'EUCLIDEAN', { limit: 1 })), ['same']),
   ),
-  search('findNearest leaves out what is beyond the threshold', VECTORS, async (world) => {
+  search('findNearest excludes results beyond the distance threshold', VECTORS, async (world) => {
     const query = nearest(await filled(world), 'EUCLIDEAN', { distanceThreshold: 1 });
     assert.deepEqual(await ids(query), ['same', 'near']);
   }),
-  search('findNearest leaves out a DOT_PRODUCT below the threshold', VECTORS, async (world) => {
+  search('findNearest excludes a DOT_PRODUCT below the threshold', VECTORS, async (world) => {
     const query = nearest(await filled(world), 'DOT_PRODUCT', { distanceThreshold: 2 });
     assert.deepEqual(await ids(query), ['long']);
   }),
-  search('findNearest gives the distance in the field that is named', VECTORS, async (world) => {
+  search('findNearest returns the distance in distanceResultField', VECTORS, async (world) => {
     const query = nearest(await filled(world), 'EUCLIDEAN', { limit: 2, distanceResultField: 'd' });
     const { docs } = await accepted(query.get(), 'findNearest');
     assert.deepEqual(
@@ -60,11 +60,11 @@ export const vectorCases: readonly FirestoreCase[] = [
       [0, 1],
     );
   }),
-  search('findNearest looks among what a filter finds', VECTORS, async (world) => {
+  search('findNearest searches only the documents that match a filter', VECTORS, async (world) => {
     const all = await filled(world);
     assert.deepEqual(await ids(nearest(all.where('isLong', '==', true), 'EUCLIDEAN')), ['long']);
   }),
-  search('A limit above 1,000 is INVALID_ARGUMENT', VECTORS, async ({ call, database }) => {
+  search('A findNearest limit above 1,000 returns INVALID_ARGUMENT', VECTORS, async ({ call, database }) => {
     const queryVector = {
       mapValue: {
         fields: {

@@ -1,4 +1,4 @@
-/** Commit: what writes do, what they demand of the document before, and all or nothing. */
+/** Commit: the effects of writes, their preconditions and their atomicity. */
 import assert from 'node:assert/strict';
 import { FieldValue } from '@google-cloud/firestore';
 import { accepted, atOnce, type FirestoreCase, of, refused } from '../expect.ts';
@@ -12,7 +12,7 @@ export const writeCases: readonly FirestoreCase[] = [
     await db.doc('c/a').set({ c: 3 });
     assert.deepEqual((await db.doc('c/a').get()).data(), { c: 3 });
   }),
-  make('set with merge keeps what it does not name, also within maps', COMMIT, async ({ db }) => {
+  make('set with merge keeps the fields that it omits, including nested fields', COMMIT, async ({ db }) => {
     await db.doc('c/a').set({ a: 1, m: { x: 1, y: 2 } });
     await db.doc('c/a').set({ b: 2, m: { y: 5 } }, { merge: true });
     assert.deepEqual((await db.doc('c/a').get()).data(), { a: 1, b: 2, m: { x: 1, y: 5 } });
@@ -22,20 +22,20 @@ export const writeCases: readonly FirestoreCase[] = [
     await db.doc('c/a').update({ 'm.y.z': 5, 'm.new.deep': true });
     assert.deepEqual((await db.doc('c/a').get()).data(), { m: { x: 1, y: { z: 5 }, new: { deep: true } } });
   }),
-  make('A field in the mask that the document does not give is deleted', COMMIT, async ({ db }) => {
+  make('A field that is in the update mask but not in the document is deleted', COMMIT, async ({ db }) => {
     await db.doc('c/a').set({ a: 1, m: { x: 1, y: 2 } });
     await db.doc('c/a').update({ a: FieldValue.delete(), 'm.x': FieldValue.delete() });
     assert.deepEqual((await db.doc('c/a').get()).data(), { m: { y: 2 } });
   }),
-  make('update of a missing document answers NOT_FOUND', CODES, async ({ db }) => {
+  make('update of a missing document returns NOT_FOUND', CODES, async ({ db }) => {
     await refused(db.doc('c/a').update({ a: 1 }), 'NOT_FOUND', 'a missing document');
   }),
-  make('create of a document that exists answers ALREADY_EXISTS', CODES, async ({ db }) => {
+  make('create of an existing document returns ALREADY_EXISTS', CODES, async ({ db }) => {
     await db.doc('c/a').create({ a: 1 });
     await refused(db.doc('c/a').create({ a: 2 }), 'ALREADY_EXISTS', 'a document that exists');
     assert.deepEqual((await db.doc('c/a').get()).data(), { a: 1 });
   }),
-  make('Of 50 that create the same document at once one does', CODES, async ({ db }) => {
+  make('Exactly one of 50 concurrent creates of the same document succeeds', CODES, async ({ db }) => {
     const codes = await atOnce(50, (i) =>
       db
         .doc('c/a')
@@ -52,35 +52,27 @@ export const writeCases: readonly FirestoreCase[] = [
       `the codes are ${[...new Set(codes)].join()}`,
     );
   }),
-  make(
-    'update with the update time of another version answers FAILED_PRECONDITION',
-    CODES,
-    async ({ db }) => {
-      const { writeTime } = await db.doc('c/a').set({ a: 1 });
-      await db.doc('c/a').set({ a: 2 });
-      const stale = db.doc('c/a').update({ a: 3 }, { lastUpdateTime: writeTime });
-      await refused(stale, 'FAILED_PRECONDITION', 'an old update time');
-      assert.deepEqual((await db.doc('c/a').get()).data(), { a: 2 });
-    },
-  ),
-  make('update with the update time of the present version is done', COMMIT, async ({ db }) => {
+  make('update with a stale lastUpdateTime returns FAILED_PRECONDITION', CODES, async ({ db }) => {
+    const { writeTime } = await db.doc('c/a').set({ a: 1 });
+    await db.doc('c/a').set({ a: 2 });
+    const stale = db.doc('c/a').update({ a: 3 }, { lastUpdateTime: writeTime });
+    await refused(stale, 'FAILED_PRECONDITION', 'an old update time');
+    assert.deepEqual((await db.doc('c/a').get()).data(), { a: 2 });
+  }),
+  make('update with the current lastUpdateTime succeeds', COMMIT, async ({ db }) => {
     const { writeTime } = await db.doc('c/a').set({ a: 1 });
     await accepted(db.doc('c/a').update({ a: 3 }, { lastUpdateTime: writeTime }), 'the present update time');
   }),
-  make(
-    'delete with the update time of another version answers FAILED_PRECONDITION',
-    CODES,
-    async ({ db }) => {
-      const { writeTime } = await db.doc('c/a').set({ a: 1 });
-      await db.doc('c/a').set({ a: 2 });
-      const stale = db.doc('c/a').delete({ lastUpdateTime: writeTime });
-      await refused(stale, 'FAILED_PRECONDITION', 'an old update time');
-    },
-  ),
-  make('delete of a missing document that must exist answers NOT_FOUND', CODES, async ({ db }) => {
+  make('delete with a stale lastUpdateTime returns FAILED_PRECONDITION', CODES, async ({ db }) => {
+    const { writeTime } = await db.doc('c/a').set({ a: 1 });
+    await db.doc('c/a').set({ a: 2 });
+    const stale = db.doc('c/a').delete({ lastUpdateTime: writeTime });
+    await refused(stale, 'FAILED_PRECONDITION', 'an old update time');
+  }),
+  make('delete with exists: true returns NOT_FOUND for a missing document', CODES, async ({ db }) => {
     await refused(db.doc('c/a').delete({ exists: true }), 'NOT_FOUND', 'a missing document');
   }),
-  make('delete of a missing document is done', COMMIT, async ({ db }) => {
+  make('delete of a missing document succeeds', COMMIT, async ({ db }) => {
     await accepted(db.doc('c/a').delete(), 'the delete');
   }),
   make('A commit is applied as a whole or not at all', COMMIT, async ({ db }) => {
@@ -90,7 +82,7 @@ export const writeCases: readonly FirestoreCase[] = [
     await refused(batch.commit(), 'NOT_FOUND', 'a batch with a write that fails');
     assert.equal((await db.doc('c/a').get()).exists, false);
   }),
-  make('The writes of a commit are applied in order, also to one document', COMMIT, async ({ db }) => {
+  make('The writes of a commit are applied in order, even to the same document', COMMIT, async ({ db }) => {
     const batch = db.batch();
     batch.set(db.doc('c/a'), { a: 1 });
     batch.update(db.doc('c/a'), { b: 2 });
@@ -100,7 +92,7 @@ export const writeCases: readonly FirestoreCase[] = [
     assert.deepEqual((await db.doc('c/a').get()).data(), { a: 1, b: 2 });
     assert.deepEqual((await db.doc('c/b').get()).data(), { n: 4 });
   }),
-  make('Update times are in microseconds and grow with every commit', COMMIT, async ({ db }) => {
+  make('Update times have microsecond precision and increase with every commit', COMMIT, async ({ db }) => {
     const times: bigint[] = [];
     for (let i = 0; i < 20; i += 1) {
       const { writeTime } = await db.doc('c/a').set({ i });
@@ -134,10 +126,10 @@ export const writeCases: readonly FirestoreCase[] = [
     await accepted(batch.commit(), '501 writes');
     assert.equal((await db.collection('c').count().get()).data().count, 501);
   }),
-  make('A write without an operation answers INVALID_ARGUMENT', COMMIT, async ({ commit }) => {
+  make('A write without an operation returns INVALID_ARGUMENT', COMMIT, async ({ commit }) => {
     await refused(commit({}), 'INVALID_ARGUMENT', 'a write without an operation');
   }),
-  make('A write to another database answers INVALID_ARGUMENT', COMMIT, async ({ commit, project }) => {
+  make('A write to another database returns INVALID_ARGUMENT', COMMIT, async ({ commit, project }) => {
     const name = `projects/${project}/databases/other/documents/c/a`;
     await refused(
       commit({ update: { name, fields: {} } }),
@@ -145,7 +137,7 @@ export const writeCases: readonly FirestoreCase[] = [
       'a document of another database',
     );
   }),
-  make('An update mask with a delete answers INVALID_ARGUMENT', COMMIT, async ({ commit, doc }) => {
+  make('A delete with an update mask returns INVALID_ARGUMENT', COMMIT, async ({ commit, doc }) => {
     const write = { delete: doc('c/a'), updateMask: { fieldPaths: ['a'] } };
     await refused(commit(write), 'INVALID_ARGUMENT', 'a mask with a delete');
   }),

@@ -1,4 +1,4 @@
-/** Dead-letter topics: attempts, forwarding and what is added. */
+/** Dead-letter topics: delivery attempts, forwarding and added attributes. */
 import assert from 'node:assert/strict';
 import { of, until, type PubsubCase, same } from '../expect.ts';
 import { DEAD_LETTERS, ORDERING, PROTO } from '../sources.ts';
@@ -7,14 +7,14 @@ import { text, texts, type Fields, type PubsubWorld, type ReceivedMessage } from
 const make = of('Dead letters');
 const [SUB, DEAD] = ['orders-sub', 'dead-sub'];
 
-/** A subscription with a policy of so many attempts, and one that gets the dead letters. */
+/** Creates a subscription with a dead-letter policy, and a second subscription that receives the dead letters. */
 async function prepare(world: PubsubWorld, options: Fields = {}, maxDeliveryAttempts = 5): Promise<void> {
   await world.create('dead', DEAD);
   const deadLetterPolicy = { deadLetterTopic: world.topic('dead'), maxDeliveryAttempts };
   await world.create('orders', SUB, { deadLetterPolicy, ...options });
 }
 
-/** Nacks `times`, and tells the attempts that were counted. */
+/** Nacks the message `times` times, and returns the delivery attempt of each delivery. */
 async function nackTimes(world: PubsubWorld, times: number, expected = 'a'): Promise<number[]> {
   const seen: number[] = [];
   for (let round = 0; round < times; round += 1) {
@@ -26,7 +26,10 @@ async function nackTimes(world: PubsubWorld, times: number, expected = 'a'): Pro
   return seen;
 }
 
-/** A server may forward when it would deliver again, so that the subscription is pulled as well: nothing may come. */
+/**
+ * Waits for the dead letter. It also pulls the source subscription, because a server may forward only at the next
+ * delivery. That pull must not return the message.
+ */
 async function dead(world: PubsubWorld): Promise<ReceivedMessage> {
   for (let round = 0; round < 200; round += 1) {
     const again = texts(await world.pull(SUB).catch(() => []));
@@ -38,7 +41,10 @@ async function dead(world: PubsubWorld): Promise<ReceivedMessage> {
   assert.fail('no dead letter came');
 }
 
-/** A fifth, CloudPubSubDeadLetterSourceDeliveryErrorMessage, is documented for subscriptions that write to BigQuery and the like only. */
+/**
+ * Omits a fifth attribute, CloudPubSubDeadLetterSourceDeliveryErrorMessage, which is documented only for subscriptions
+ * that write to BigQuery and similar services.
+ */
 const ADDED: Readonly<Record<string, (world: PubsubWorld) => RegExp>> = {
   CloudPubSubDeadLetterSourceDeliveryCount: () => /^5$/,
   CloudPubSubDeadLetterSourceSubscription: () => /^orders-sub$/,
@@ -47,12 +53,12 @@ const ADDED: Readonly<Record<string, (world: PubsubWorld) => RegExp>> = {
 };
 
 export const deadLetters: readonly PubsubCase[] = [
-  make('Delivery attempts count from 1 with every nack', PROTO, async (world) => {
+  make('Delivery attempts start at 1 and increase with every nack', PROTO, async (world) => {
     await prepare(world);
     await world.publish('orders', 'a');
     same(await nackTimes(world, 5), [1, 2, 3, 4, 5]);
   }),
-  make('Delivery attempts count with every expired deadline', PROTO, async (world) => {
+  make('Delivery attempts increase with every expired deadline', PROTO, async (world) => {
     await prepare(world);
     await world.publish('orders', 'a');
     const seen: number[] = [];
@@ -70,15 +76,19 @@ export const deadLetters: readonly PubsubCase[] = [
     same(text(await dead(world)), 'a');
     same(texts(await world.pull(SUB)), '', 'it is still in the subscription');
   }),
-  make('It goes there when the last deadline expires, too', DEAD_LETTERS, async (world) => {
-    await prepare(world);
-    await world.publish('orders', 'a');
-    await nackTimes(world, 4);
-    await world.receive(SUB, 1);
-    await world.pass(10_500);
-    same(text(await dead(world)), 'a');
-  }),
-  make('Before the last attempt nothing goes there', DEAD_LETTERS, async (world) => {
+  make(
+    'A message is dead-lettered when the deadline of its last attempt expires',
+    DEAD_LETTERS,
+    async (world) => {
+      await prepare(world);
+      await world.publish('orders', 'a');
+      await nackTimes(world, 4);
+      await world.receive(SUB, 1);
+      await world.pass(10_500);
+      same(text(await dead(world)), 'a');
+    },
+  ),
+  make('A message is not dead-lettered before its last attempt', DEAD_LETTERS, async (world) => {
     await prepare(world, {}, 7);
     await world.publish('orders', 'a');
     await nackTimes(world, 6);
@@ -94,7 +104,7 @@ export const deadLetters: readonly PubsubCase[] = [
     }),
   ),
   make(
-    'The dead letter keeps data, attributes and ordering key, and has an ID of its own',
+    'The dead letter keeps the data, attributes and ordering key, and gets a new ID',
     DEAD_LETTERS,
     async (world) => {
       await prepare(world);
@@ -107,7 +117,7 @@ export const deadLetters: readonly PubsubCase[] = [
       assert.notEqual(message.messageId, id);
     },
   ),
-  make('A dead letter may have more attributes than a publisher may give it', DEAD_LETTERS, async (world) => {
+  make('A dead letter may exceed the limit of 100 attributes', DEAD_LETTERS, async (world) => {
     await prepare(world);
     const attributes = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`k${index}`, 'v']));
     await world.publish('orders', { data: Buffer.from('a'), attributes });
@@ -122,7 +132,7 @@ export const deadLetters: readonly PubsubCase[] = [
     await world.pass(10_500);
     same(await world.pull(DEAD), []);
   }),
-  make('The attempts keep to the retry policy', DEAD_LETTERS, async (world) => {
+  make("Delivery attempts follow the retry policy's backoff", DEAD_LETTERS, async (world) => {
     const backoff = { seconds: '2', nanos: 0 };
     await prepare(world, { retryPolicy: { minimumBackoff: backoff, maximumBackoff: backoff } });
     await world.publish('orders', 'a');
@@ -136,7 +146,7 @@ export const deadLetters: readonly PubsubCase[] = [
     same(text(await dead(world)), 'a');
   }),
   make(
-    'The next message of an ordering key comes when the one before became a dead letter',
+    'The next message of an ordering key is delivered after the previous message is dead-lettered',
     ORDERING,
     async (world) => {
       await prepare(world, { enableMessageOrdering: true });
@@ -148,7 +158,7 @@ export const deadLetters: readonly PubsubCase[] = [
     },
   ),
   make(
-    'Failed pushes count as attempts, and the last one goes to the dead-letter topic',
+    'Failed pushes count as attempts, and the message is dead-lettered after the last attempt',
     DEAD_LETTERS,
     async (world) => {
       const { url, got } = await world.endpoint(() => 500);
@@ -163,10 +173,14 @@ export const deadLetters: readonly PubsubCase[] = [
       same(got.length, 5, 'it was pushed again');
     },
   ),
-  make('A subscriber of the dead-letter topic that has no policy sees no attempts', PROTO, async (world) => {
-    await prepare(world);
-    await world.publish('orders', 'a');
-    await nackTimes(world, 5);
-    same((await dead(world)).deliveryAttempt, 0);
-  }),
+  make(
+    "A dead letter's delivery attempt is 0 in a subscription without a dead-letter policy",
+    PROTO,
+    async (world) => {
+      await prepare(world);
+      await world.publish('orders', 'a');
+      await nackTimes(world, 5);
+      same((await dead(world)).deliveryAttempt, 0);
+    },
+  ),
 ];

@@ -1,4 +1,4 @@
-/** When a message comes again: ack deadlines, retry policies, and how long it is kept. */
+/** When a message is redelivered: ack deadlines, retry policies and retention. */
 import assert from 'node:assert/strict';
 import { of, type PubsubCase, same } from '../expect.ts';
 import { PROTO } from '../sources.ts';
@@ -31,7 +31,7 @@ const back = async (world: PubsubWorld, when: string) => {
 
 export const deadlines: readonly PubsubCase[] = [
   deadline(
-    'A message comes again when its deadline of 10 s has passed, and not before',
+    'A message is redelivered after the default ack deadline of 10 s, and not before',
     PROTO,
     async (world) => {
       await one(world);
@@ -41,14 +41,14 @@ export const deadlines: readonly PubsubCase[] = [
       await back(world, 'after 10.5 s');
     },
   ),
-  deadline('The deadline of the subscription counts', PROTO, async (world) => {
+  deadline("Redelivery follows the subscription's ackDeadlineSeconds", PROTO, async (world) => {
     await one(world, { ackDeadlineSeconds: 20 });
     await world.pass(18_500);
     await absent(world, 'after 18.5 s');
     await world.pass(2_000);
     await back(world, 'after 20.5 s');
   }),
-  deadline('ModifyAckDeadline counts from the call', PROTO, async (world) => {
+  deadline('ModifyAckDeadline measures the new deadline from the time of the call', PROTO, async (world) => {
     const got = await one(world);
     await world.pass(5_000);
     await world.modify(SUB, 10, got);
@@ -57,7 +57,7 @@ export const deadlines: readonly PubsubCase[] = [
     await world.pass(2_000);
     await back(world, '10.5 s after the call');
   }),
-  deadline('ModifyAckDeadline may shorten', PROTO, async (world) => {
+  deadline('ModifyAckDeadline can shorten the deadline', PROTO, async (world) => {
     await world.modify(SUB, 2, await one(world, { ackDeadlineSeconds: 60 }));
     await world.pass(1_000);
     await absent(world, 'after 1 s');
@@ -72,7 +72,7 @@ export const deadlines: readonly PubsubCase[] = [
     same(ackDeadlineSeconds, 10);
   }),
   deadline(
-    'A message may be held for 10 minutes',
+    'ModifyAckDeadline can extend the deadline to 10 minutes',
     PROTO,
     async (world) => {
       await world.modify(SUB, 600, await one(world));
@@ -122,17 +122,21 @@ export const deadlines: readonly PubsubCase[] = [
       got = await back(world, `after ${least} s`);
     }
   }),
-  retry('A backoff holds back its own message only', PROTO, async (world) => {
+  retry("One message's backoff does not delay other messages", PROTO, async (world) => {
     await world.nack(SUB, await one(world, policy(60, 60)));
     await world.publish('orders', 'b');
     same(texts(await world.receive(SUB, 1)), 'b');
   }),
-  retry('Without a retry policy an expired message comes again at once', PROTO, async (world) => {
-    await one(world);
-    await world.pass(10_300);
-    await back(world, 'after 10.3 s');
-  }),
-  retry('A policy that is taken away no longer counts', PROTO, async (world) => {
+  retry(
+    'Without a retry policy, a message is redelivered as soon as its deadline expires',
+    PROTO,
+    async (world) => {
+      await one(world);
+      await world.pass(10_300);
+      await back(world, 'after 10.3 s');
+    },
+  ),
+  retry('Removing the retry policy removes the backoff', PROTO, async (world) => {
     let got = await one(world, policy(60, 60));
     const subscription = { name: world.subscription(SUB), retryPolicy: null };
     await world.call('UpdateSubscription', { subscription, updateMask: { paths: ['retry_policy'] } });
@@ -142,7 +146,7 @@ export const deadlines: readonly PubsubCase[] = [
   }),
 
   keep(
-    'A message is kept for 7 days unless configured otherwise',
+    'A message is retained for 7 days by default',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -153,7 +157,7 @@ export const deadlines: readonly PubsubCase[] = [
     'waits seven days',
   ),
   keep(
-    'A message is gone when its 7 days are over',
+    'A message is deleted after 7 days by default',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -164,7 +168,7 @@ export const deadlines: readonly PubsubCase[] = [
     'waits seven days',
   ),
   keep(
-    'The retention of the subscription counts',
+    "A message is deleted after the subscription's messageRetentionDuration",
     PROTO,
     async (world) => {
       await world.create('orders', SUB, { messageRetentionDuration: seconds(600) });
@@ -177,7 +181,7 @@ export const deadlines: readonly PubsubCase[] = [
     'waits ten minutes',
   ),
   keep(
-    'What the topic keeps longer can still be delivered',
+    'A message is still delivered if the topic retains it longer than the subscription',
     PROTO,
     async (world) => {
       await world.call('CreateTopic', {

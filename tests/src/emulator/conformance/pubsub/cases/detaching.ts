@@ -11,19 +11,19 @@ const detach = (world: PubsubWorld) =>
   accepted(world.call('DetachSubscription', { subscription: world.subscription(SUB) }), 'DetachSubscription');
 
 export const detaching: readonly PubsubCase[] = [
-  make('GetSubscription shows that it is detached', PROTO, async (world) => {
+  make('GetSubscription reports a detached subscription as detached', PROTO, async (world) => {
     await world.create('orders', SUB);
     await detach(world);
     const { detached } = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
     same(detached, true);
   }),
-  make('Pull of a detached subscription is FAILED_PRECONDITION', PROTO, async (world) => {
+  make('Pull of a detached subscription returns FAILED_PRECONDITION', PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a');
     await detach(world);
     await refused(world.pull(SUB), 'FAILED_PRECONDITION', 'Pull');
   }),
-  make('StreamingPull of a detached subscription is FAILED_PRECONDITION', PROTO, async (world) => {
+  make('StreamingPull of a detached subscription returns FAILED_PRECONDITION', PROTO, async (world) => {
     await world.create('orders', SUB);
     await detach(world);
     const { ended } = world.stream({ subscription: world.subscription(SUB), streamAckDeadlineSeconds: 10 });
@@ -36,7 +36,7 @@ export const detaching: readonly PubsubCase[] = [
     await detach(world);
     same(status[await ended], 'FAILED_PRECONDITION');
   }),
-  make('Its topic no longer lists a detached subscription', PROTO, async (world) => {
+  make('ListTopicSubscriptions omits a detached subscription', PROTO, async (world) => {
     await world.create('orders', SUB);
     await detach(world);
     const { subscriptions } = await world.call('ListTopicSubscriptions', { topic: world.topic('orders') });
@@ -49,19 +49,19 @@ export const detaching: readonly PubsubCase[] = [
     await world.publish('orders', 'a');
     await never(() => got.length > 0, 'a message was pushed');
   }),
-  make('The real client detaches', PROTO, async (world) => {
+  make('The real client can detach a subscription', PROTO, async (world) => {
     await world.create('orders', SUB);
     await accepted(world.pubsub.detachSubscription(SUB), 'DetachSubscription');
     same(await world.pubsub.subscription(SUB).detached(), [true]);
   }),
-  make('DetachSubscription of one that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('DetachSubscription of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(
       world.call('DetachSubscription', { subscription: world.subscription('missing') }),
       'NOT_FOUND',
       'DetachSubscription',
     ),
   ),
-  make('Seek of a detached subscription is FAILED_PRECONDITION', ERROR_CODES, async (world) => {
+  make('Seek of a detached subscription returns FAILED_PRECONDITION', ERROR_CODES, async (world) => {
     await world.create('orders', SUB);
     await detach(world);
     const request = { subscription: world.subscription(SUB), time: { seconds: '1' } };

@@ -1,4 +1,4 @@
-/** Exactly-once delivery: what is said of ack IDs that are no longer valid. */
+/** Exactly-once delivery: the errors for ack IDs that are no longer valid. */
 import assert from 'node:assert/strict';
 import { of, refused, until, type PubsubCase, same } from '../expect.ts';
 import { EXACTLY_ONCE, PROTO } from '../sources.ts';
@@ -15,7 +15,9 @@ async function one(world: PubsubWorld) {
   return got;
 }
 
-/** The call must be refused with an ErrorInfo that names the ID; the trailer holds both as they are. */
+/**
+ * Asserts that the call fails with an ErrorInfo that names the ack ID. The binary trailer contains both as plain text.
+ */
 async function named(answer: Promise<unknown>, ackId: string): Promise<void> {
   const details = await answer.then(
     () => assert.fail('it is answered OK'),
@@ -29,7 +31,7 @@ async function named(answer: Promise<unknown>, ackId: string): Promise<void> {
 
 export const exactlyOnce: readonly PubsubCase[] = [
   make(
-    'The real client acknowledges with success, and hears when it was too late',
+    "The real client's ackWithResponse returns SUCCESS, or INVALID for a used ack ID",
     EXACTLY_ONCE,
     async (world) => {
       await world.create('orders', SUB, { enableExactlyOnceDelivery: true });
@@ -53,34 +55,30 @@ export const exactlyOnce: readonly PubsubCase[] = [
       same(outcomes, ['SUCCESS', 'INVALID']);
     },
   ),
-  make('An acknowledgement in time is answered OK', EXACTLY_ONCE, async (world) => {
+  make('An acknowledgement before the deadline succeeds', EXACTLY_ONCE, async (world) => {
     await world.ack(SUB, await one(world));
   }),
-  make('A second acknowledgement is INVALID_ARGUMENT, and names the ID', EXACTLY_ONCE, async (world) => {
-    const got = await one(world);
-    await world.ack(SUB, got);
-    await refused(world.ack(SUB, got), 'INVALID_ARGUMENT', 'the second acknowledgement');
-    await named(world.ack(SUB, got), got.ackId);
-  }),
   make(
-    'An acknowledgement after the deadline is INVALID_ARGUMENT, and names the ID',
+    'A second acknowledgement returns INVALID_ARGUMENT and names the ack ID',
     EXACTLY_ONCE,
     async (world) => {
       const got = await one(world);
-      await world.pass(10_500);
+      await world.ack(SUB, got);
+      await refused(world.ack(SUB, got), 'INVALID_ARGUMENT', 'the second acknowledgement');
       await named(world.ack(SUB, got), got.ackId);
     },
   ),
-  make(
-    'A new deadline after the deadline is INVALID_ARGUMENT, and names the ID',
-    EXACTLY_ONCE,
-    async (world) => {
-      const got = await one(world);
-      await world.pass(10_500);
-      await named(world.modify(SUB, 60, got), got.ackId);
-    },
-  ),
-  make('An acknowledgement after a nack is INVALID_ARGUMENT', EXACTLY_ONCE, async (world) => {
+  make('An acknowledgement after the deadline fails and names the ack ID', EXACTLY_ONCE, async (world) => {
+    const got = await one(world);
+    await world.pass(10_500);
+    await named(world.ack(SUB, got), got.ackId);
+  }),
+  make('ModifyAckDeadline after the deadline fails and names the ack ID', EXACTLY_ONCE, async (world) => {
+    const got = await one(world);
+    await world.pass(10_500);
+    await named(world.modify(SUB, 60, got), got.ackId);
+  }),
+  make('An acknowledgement after a nack returns INVALID_ARGUMENT', EXACTLY_ONCE, async (world) => {
     const got = await one(world);
     await world.nack(SUB, got);
     await refused(world.ack(SUB, got), 'INVALID_ARGUMENT', 'the acknowledgement of what was nacked');
@@ -93,21 +91,29 @@ export const exactlyOnce: readonly PubsubCase[] = [
     await refused(world.ack(SUB, first), 'INVALID_ARGUMENT', 'the older ack ID');
     await world.ack(SUB, second);
   }),
-  make('Valid IDs of a request with an invalid one are acknowledged', EXACTLY_ONCE, async (world) => {
-    const first = await one(world);
-    await world.ack(SUB, first);
-    await world.publish('orders', 'b');
-    const [second = assert.fail('nothing came')] = await world.receive(SUB, 1);
-    await refused(world.ack(SUB, first, second), 'INVALID_ARGUMENT', 'one ID of two being invalid');
-    await world.pass(10_500);
-    same(texts(await world.pull(SUB)), '', 'the message whose ID was valid came again');
-  }),
-  make('An acknowledged message does not come again', EXACTLY_ONCE, async (world) => {
-    await world.ack(SUB, await one(world));
-    await world.pass(11_000);
-    same(await world.pull(SUB), []);
-  }),
-  make('A message does not come again while its deadline is extended', EXACTLY_ONCE, async (world) => {
+  make(
+    'A request with an invalid ack ID still acknowledges its valid ack IDs',
+    EXACTLY_ONCE,
+    async (world) => {
+      const first = await one(world);
+      await world.ack(SUB, first);
+      await world.publish('orders', 'b');
+      const [second = assert.fail('nothing came')] = await world.receive(SUB, 1);
+      await refused(world.ack(SUB, first, second), 'INVALID_ARGUMENT', 'one ID of two being invalid');
+      await world.pass(10_500);
+      same(texts(await world.pull(SUB)), '', 'the message whose ID was valid came again');
+    },
+  ),
+  make(
+    'An acknowledged message is not redelivered with exactly-once delivery',
+    EXACTLY_ONCE,
+    async (world) => {
+      await world.ack(SUB, await one(world));
+      await world.pass(11_000);
+      same(await world.pull(SUB), []);
+    },
+  ),
+  make('A message is not redelivered while its deadline is extended', EXACTLY_ONCE, async (world) => {
     const got = await one(world);
     await world.pass(6_000);
     await world.modify(SUB, 20, got);
@@ -115,24 +121,28 @@ export const exactlyOnce: readonly PubsubCase[] = [
     same(await world.pull(SUB), []);
     await world.ack(SUB, got);
   }),
-  make('Acknowledgements on the stream count, and invalid ones do not end it', PROTO, async (world) => {
-    const got = await one(world);
-    const stream = world.stream({ subscription: world.subscription(SUB), streamAckDeadlineSeconds: 10 });
-    stream.send({ ackIds: [got.ackId] });
-    stream.send({ ackIds: [got.ackId] });
-    await world.publish('orders', 'b');
-    await until(() => stream.received().length > 0, 'a later message', 8_000);
-    await world.pass(10_500);
-    same(
-      stream.received().some((each) => text(each) === 'a'),
-      false,
-      'the acknowledged message came again',
-    );
-    // Confirmations are "not guaranteed to be populated": none may say that it counted twice.
-    const confirmed = stream.responses.flatMap(({ acknowledgeConfirmation: each }) => each?.ackIds ?? []);
-    assert.ok(confirmed.length <= 1, `the ack ID is confirmed ${confirmed.length} times`);
-  }),
-  make('The first response of the stream says that delivery is exactly once', PROTO, async (world) => {
+  make(
+    'Acknowledgements on a stream take effect, and an invalid ack ID does not end the stream',
+    PROTO,
+    async (world) => {
+      const got = await one(world);
+      const stream = world.stream({ subscription: world.subscription(SUB), streamAckDeadlineSeconds: 10 });
+      stream.send({ ackIds: [got.ackId] });
+      stream.send({ ackIds: [got.ackId] });
+      await world.publish('orders', 'b');
+      await until(() => stream.received().length > 0, 'a later message', 8_000);
+      await world.pass(10_500);
+      same(
+        stream.received().some((each) => text(each) === 'a'),
+        false,
+        'the acknowledged message came again',
+      );
+      // Confirmations are "not guaranteed to be populated", so this only checks that the ack is not confirmed twice.
+      const confirmed = stream.responses.flatMap(({ acknowledgeConfirmation: each }) => each?.ackIds ?? []);
+      assert.ok(confirmed.length <= 1, `the ack ID is confirmed ${confirmed.length} times`);
+    },
+  ),
+  make("A stream's first response reports that exactly-once delivery is enabled", PROTO, async (world) => {
     await one(world);
     const { responses } = world.stream({
       subscription: world.subscription(SUB),

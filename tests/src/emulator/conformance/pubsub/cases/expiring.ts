@@ -1,4 +1,4 @@
-/** Subscriptions that no client uses: when they are deleted, and what keeps them. */
+/** When an idle subscription is deleted, and which activity resets its TTL. */
 import { accepted, never, of, refused, same, until, type PubsubCase } from '../expect.ts';
 import { EXPIRATION, PROTO } from '../sources.ts';
 import { open, SUB } from '../streams.ts';
@@ -9,7 +9,7 @@ const DAY_S = 86_400;
 const DAY_MS = DAY_S * 1_000;
 const seconds = (count: number) => ({ seconds: String(count), nanos: 0 });
 
-/** The shortest that there is. */
+/** The shortest TTL that Pub/Sub allows. */
 const ONE_DAY = {
   messageRetentionDuration: seconds(600),
   expirationPolicy: { ttl: seconds(DAY_S) },
@@ -21,7 +21,10 @@ const isGone = (world: PubsubWorld) => refused(get(world), 'NOT_FOUND', 'GetSubs
 
 type Prepared = Readonly<{ options?: Fields; use(): Promise<unknown> }>;
 
-/** Uses it shortly before the end of its first day: it must be there until a day after that, and then be gone. */
+/**
+ * Uses the subscription just before its one-day TTL ends. It must then exist for one more day, and be deleted after
+ * that.
+ */
 const kept = (what: string, prepare: (world: PubsubWorld) => Promise<Prepared>) =>
   make(
     `${what} keeps it for another ttl`,
@@ -41,7 +44,7 @@ const kept = (what: string, prepare: (world: PubsubWorld) => Promise<Prepared>) 
 
 export const expiring: readonly PubsubCase[] = [
   make(
-    'One that is not used is there until its ttl has passed, and then gone',
+    'An unused subscription is deleted when its TTL has passed',
     PROTO,
     async (world) => {
       await world.create('orders', SUB, ONE_DAY);
@@ -55,7 +58,7 @@ export const expiring: readonly PubsubCase[] = [
     'waits a day',
   ),
   make(
-    'Without a policy that is after 31 days',
+    'An unused subscription without an expiration policy is deleted after 31 days',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -67,7 +70,7 @@ export const expiring: readonly PubsubCase[] = [
     'waits 31 days',
   ),
   make(
-    'With a policy without a ttl it is there for ever',
+    'A subscription whose expiration policy has no TTL is never deleted',
     PROTO,
     async (world) => {
       await world.create('orders', SUB, { expirationPolicy: { ttl: null } });
@@ -76,7 +79,7 @@ export const expiring: readonly PubsubCase[] = [
     },
     'waits ten years',
   ),
-  make('A ttl below the message retention is INVALID_ARGUMENT', EXPIRATION, async (world) => {
+  make('A TTL below the message retention returns INVALID_ARGUMENT', EXPIRATION, async (world) => {
     await world.pubsub.createTopic('orders');
     const options = { ...ONE_DAY, messageRetentionDuration: seconds(2 * DAY_S) };
     await refused(world.create('orders', SUB, options), 'INVALID_ARGUMENT', '1 day, with 2 of retention');
@@ -101,7 +104,7 @@ export const expiring: readonly PubsubCase[] = [
     };
   }),
   make(
-    'An open stream keeps it',
+    'An open stream prevents a subscription from expiring',
     EXPIRATION,
     async (world) => {
       await world.create('orders', SUB, ONE_DAY);
@@ -117,7 +120,7 @@ export const expiring: readonly PubsubCase[] = [
     'waits 41 days',
   ),
   make(
-    'Publishing to its topic does not keep it',
+    'Publishing to the topic does not prevent a subscription from expiring',
     EXPIRATION,
     async (world) => {
       await world.create('orders', SUB, ONE_DAY);

@@ -1,4 +1,4 @@
-/** The filter language: what is delivered, and what does not parse. */
+/** The filter language: which messages match, and which filters are invalid. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import { FILTERS } from '../sources.ts';
 import { text, type PubsubWorld } from '../world.ts';
@@ -7,7 +7,7 @@ const make = of('Filters');
 const SUB = 'orders-sub';
 type Attributes = Readonly<Record<string, string>>;
 
-/** Published each time; the names are what a case expects. */
+/** Every case publishes these messages, and lists its expected matches by name. */
 const MESSAGES: Readonly<Record<string, Attributes>> = {
   com: { domain: 'com', name: 'a' },
   org: { domain: 'org', lang: 'en' },
@@ -74,7 +74,7 @@ async function matching(world: PubsubWorld, filter: string): Promise<string[]> {
   for (const [name, attributes] of Object.entries(MESSAGES)) {
     await world.publish('orders', { data: Buffer.from(name), attributes });
   }
-  // When these have come, those of the filtered subscription are there as well.
+  // After the unfiltered subscription has received every message, the filtered subscription has its messages too.
   const all = Object.keys(MESSAGES).length;
   same((await world.receive('all-sub', all)).length, all);
   return [...(await world.pull(SUB)), ...(await world.pull(SUB))].map(text);
@@ -94,16 +94,16 @@ export const filters: readonly PubsubCase[] = [
   make('A filter of 256 bytes is accepted', FILTERS, async (world) => {
     await accepted(world.create('orders', SUB, { filter: filterOf(256) }), '256 bytes');
   }),
-  make('A filter of 257 bytes is INVALID_ARGUMENT', FILTERS, (world) =>
+  make('A filter of 257 bytes returns INVALID_ARGUMENT', FILTERS, (world) =>
     refused(world.create('orders', SUB, { filter: filterOf(257) }), 'INVALID_ARGUMENT', '257 bytes'),
   ),
-  make('GetSubscription shows the filter as it was given', FILTERS, async (world) => {
+  make('GetSubscription returns the filter unchanged', FILTERS, async (world) => {
     const filter = 'attributes.a   = "x"';
     await world.create('orders', SUB, { filter });
     const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
     same(found['filter'], filter);
   }),
-  make('What does not match does not hold back an ordering key', FILTERS, async (world) => {
+  make('A filtered-out message does not block its ordering key', FILTERS, async (world) => {
     await world.create('orders', SUB, { filter: 'attributes:wanted', enableMessageOrdering: true });
     await world.publish('orders', { data: Buffer.from('no'), orderingKey: 'k' });
     await world.publish('orders', { data: Buffer.from('yes'), orderingKey: 'k', attributes: { wanted: '' } });

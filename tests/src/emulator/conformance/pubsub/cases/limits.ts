@@ -1,4 +1,4 @@
-/** The limits of what subscriptions and topics can be configured to: at the limit, and one beyond. */
+/** The limits of subscription and topic settings, tested at each limit and just beyond it. */
 import assert from 'node:assert/strict';
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import { DEAD_LETTERS, PROTO, PUSH } from '../sources.ts';
@@ -11,7 +11,7 @@ const DAY = 86_400;
 
 const deadline = (ackDeadlineSeconds: number) => () => ({ ackDeadlineSeconds });
 const retention = (count: number) => () => ({ messageRetentionDuration: seconds(count) });
-/** It may not be below the retention, whose default is 7 days. */
+/** Also lowers the retention from its default of 7 days, because the TTL may not be below the retention. */
 const expiry = (count: number) => () => ({
   messageRetentionDuration: seconds(10 * MINUTE),
   expirationPolicy: { ttl: seconds(count) },
@@ -79,12 +79,12 @@ export const limits: readonly PubsubCase[] = [
   ...[4, 101, -1].map((count) =>
     make(`${count} delivery attempts are refused`, DEAD_LETTERS, async (world) => {
       await world.pubsub.createTopic('orders');
-      // No document says with which of the two statuses of a bad value.
+      // The documentation does not specify which of these two status codes is returned.
       const answer = world.create('orders', 'orders-sub', attempts(count)(world));
       await refused(answer, ['INVALID_ARGUMENT', 'OUT_OF_RANGE'], `${count} attempts`);
     }),
   ),
-  make('An expiration policy without a time means that it never expires', PROTO, async (world) => {
+  make('An expiration policy without a TTL is accepted and stored', PROTO, async (world) => {
     await accepted(world.create('orders', 'orders-sub', { expirationPolicy: { ttl: null } }), 'it');
     const found = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
     same(found['expirationPolicy'], { ttl: null });
@@ -100,7 +100,7 @@ export const limits: readonly PubsubCase[] = [
     const found = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
     same((found['deadLetterPolicy'] as { maxDeliveryAttempts: number }).maxDeliveryAttempts, 5);
   }),
-  make('A dead-letter topic that does not exist is NOT_FOUND', PROTO, (world) => {
+  make('A dead-letter topic that does not exist returns NOT_FOUND', PROTO, (world) => {
     const deadLetterPolicy = { deadLetterTopic: world.topic('missing'), maxDeliveryAttempts: 5 };
     return refused(world.create('orders', 'orders-sub', { deadLetterPolicy }), 'NOT_FOUND', 'it');
   }),

@@ -1,4 +1,4 @@
-/** The five methods that list, and their pages. */
+/** The five list methods and their pagination. */
 import { of, refused, type PubsubCase, same } from '../expect.ts';
 import { ERROR_CODES, PROTO } from '../sources.ts';
 import type { Fields, PubsubWorld } from '../world.ts';
@@ -29,7 +29,7 @@ type List = Readonly<{
   method: string;
   field: string;
   request: (world: PubsubWorld) => Fields;
-  /** What each id becomes in this list. */
+  /** Creates the resource with this ID that the method lists. */
   fill: (world: PubsubWorld, id: string) => Promise<unknown>;
   name: (world: PubsubWorld, id: string) => string;
 }>;
@@ -106,15 +106,15 @@ const casesOf = ({ method, field, request, fill, name }: List): readonly PubsubC
 
 export const lists: readonly PubsubCase[] = [
   ...LISTS.flatMap(casesOf),
-  make('ListTopics shows the topics of its project only', PROTO, async (world) => {
+  make('ListTopics returns only the topics of the given project', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     const { topics } = await world.call('ListTopics', { project: `projects/${world.project}-other` });
     same(topics, []);
   }),
-  make('ListTopicSubscriptions of a topic that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('ListTopicSubscriptions of a missing topic returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(world.call('ListTopicSubscriptions', { topic: world.topic('missing') }), 'NOT_FOUND', 'it'),
   ),
-  make('ListTopicSnapshots of a topic that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('ListTopicSnapshots of a missing topic returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(world.call('ListTopicSnapshots', { topic: world.topic('missing') }), 'NOT_FOUND', 'it'),
   ),
 ];

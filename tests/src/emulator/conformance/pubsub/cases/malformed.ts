@@ -1,4 +1,4 @@
-/** Names that no resource can have, in the methods that look one up. */
+/** Malformed resource names in every method that looks up a resource. */
 import { of, refused, type PubsubCase } from '../expect.ts';
 import { ERROR_CODES } from '../sources.ts';
 import type { Fields } from '../world.ts';

@@ -1,4 +1,4 @@
-/** What a name that is used again has of its former owner, and other details of resources. */
+/** Resources that are recreated with the same name, and other resource edge cases. */
 import assert from 'node:assert/strict';
 import { never, of, refused, until, type PubsubCase, same } from '../expect.ts';
 import { pushedText } from '../endpoint.ts';
@@ -11,7 +11,7 @@ const SUB = 'orders-sub';
 const HOUR = { seconds: '3600', nanos: 0 };
 
 export const namesAnew: readonly PubsubCase[] = [
-  anew('A topic created anew has nothing of the old one’s configuration', PROTO, async (world) => {
+  anew('A recreated topic does not inherit the deleted topic’s configuration', PROTO, async (world) => {
     const name = world.topic('orders');
     await world.call('CreateTopic', { name, labels: { team: 'red' }, messageRetentionDuration: HOUR });
     await world.pubsub.topic('orders').delete();
@@ -20,7 +20,7 @@ export const namesAnew: readonly PubsubCase[] = [
     same([labels, messageRetentionDuration], [{}, null]);
   }),
   anew(
-    'A subscription created anew may have another topic, and gets nothing of the old',
+    'A recreated subscription can use another topic, and gets no messages from the old topic',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -40,24 +40,20 @@ export const namesAnew: readonly PubsubCase[] = [
     await world.publish('orders', 'a');
     same(texts(await world.receive(SUB, 1)), 'a');
   }),
-  details('Its topic no longer lists a deleted subscription', PROTO, async (world) => {
+  details('ListTopicSubscriptions omits a deleted subscription', PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.create('orders', 'other-sub');
     await world.pubsub.subscription(SUB).delete();
     const { subscriptions } = await world.call('ListTopicSubscriptions', { topic: world.topic('orders') });
     same(subscriptions, [world.subscription('other-sub')]);
   }),
+  details('CreateSubscription ignores topicMessageRetentionDuration', PROTO, async (world) => {
+    await world.create('orders', SUB, { topicMessageRetentionDuration: HOUR });
+    const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
+    same(found['topicMessageRetentionDuration'], null);
+  }),
   details(
-    'What a request says of the topic’s retention is ignored in a subscription',
-    PROTO,
-    async (world) => {
-      await world.create('orders', SUB, { topicMessageRetentionDuration: HOUR });
-      const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
-      same(found['topicMessageRetentionDuration'], null);
-    },
-  ),
-  details(
-    'A request with a message that has an ordering key and one that has none is INVALID_ARGUMENT',
+    'A publish that mixes messages with and without an ordering key returns INVALID_ARGUMENT',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -74,7 +70,7 @@ export const namesAnew: readonly PubsubCase[] = [
     await world.create('dead', 'dead-sub');
     same([texts(await world.pull('dead-sub')), texts(await world.pull(SUB))], ['', '']);
   }),
-  details('Exactly-once delivery keeps to the order of a key', ORDERING, async (world) => {
+  details('Exactly-once delivery preserves the order of an ordering key', ORDERING, async (world) => {
     await world.create('orders', SUB, { enableMessageOrdering: true, enableExactlyOnceDelivery: true });
     for (const each of ['a1', 'a2'])
       await world.publish('orders', { data: Buffer.from(each), orderingKey: 'a' });
@@ -85,7 +81,7 @@ export const namesAnew: readonly PubsubCase[] = [
     same(texts(await world.receive(SUB, 1)), 'a2');
   }),
   details(
-    'What is published twice is two messages with IDs of their own, exactly once or not',
+    'Publishing the same data twice creates two messages, even with exactly-once delivery',
     EXACTLY_ONCE,
     async (world) => {
       await world.create('orders', SUB, { enableExactlyOnceDelivery: true });
@@ -95,22 +91,18 @@ export const namesAnew: readonly PubsubCase[] = [
       assert.notEqual(ids[0], ids[1]);
     },
   ),
-  details(
-    'A changed endpoint gets what is published after the change, the old one nothing more',
-    PROTO,
-    async (world) => {
-      const [before, after] = [await world.endpoint(), await world.endpoint()];
-      await world.create('orders', SUB, { pushConfig: { pushEndpoint: before.url } });
-      await world.publish('orders', 'a');
-      await until(() => before.got.length === 1, 'pushed', 8_000);
-      const pushConfig = { pushEndpoint: after.url };
-      await world.call('ModifyPushConfig', { subscription: world.subscription(SUB), pushConfig });
-      await world.publish('orders', 'b');
-      await until(() => after.got.length > 0, 'pushed to the new endpoint', 8_000);
-      await never(() => before.got.length > 1, 'the old endpoint got more');
-      same(after.got.map(pushedText).includes('b'), true);
-    },
-  ),
+  details('After ModifyPushConfig, new messages go only to the new endpoint', PROTO, async (world) => {
+    const [before, after] = [await world.endpoint(), await world.endpoint()];
+    await world.create('orders', SUB, { pushConfig: { pushEndpoint: before.url } });
+    await world.publish('orders', 'a');
+    await until(() => before.got.length === 1, 'pushed', 8_000);
+    const pushConfig = { pushEndpoint: after.url };
+    await world.call('ModifyPushConfig', { subscription: world.subscription(SUB), pushConfig });
+    await world.publish('orders', 'b');
+    await until(() => after.got.length > 0, 'pushed to the new endpoint', 8_000);
+    await never(() => before.got.length > 1, 'the old endpoint got more');
+    same(after.got.map(pushedText).includes('b'), true);
+  }),
   ...(
     [
       ['ListTopics', 'project'],

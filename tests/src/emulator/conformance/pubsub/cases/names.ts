@@ -64,10 +64,10 @@ export const names: readonly PubsubCase[] = [
       ),
     ),
   ]),
-  named('A name without its project and kind is INVALID_ARGUMENT', NAMES, async (world) => {
+  named('A name without its project and kind returns INVALID_ARGUMENT', NAMES, async (world) => {
     await refused(world.call('CreateTopic', { name: 'orders' }), 'INVALID_ARGUMENT', 'the name orders');
   }),
-  named('CreateSubscription makes up a name when it is given none', PROTO, async (world) => {
+  named('CreateSubscription generates a name if none is given', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     const { name } = await accepted(
       world.call('CreateSubscription', { topic: world.topic('orders') }),
@@ -75,7 +75,7 @@ export const names: readonly PubsubCase[] = [
     );
     assert.match(String(name), new RegExp(`^projects/${world.project}/subscriptions/.{3,}$`));
   }),
-  named('CreateSnapshot makes up a name when it is given none', PROTO, async (world) => {
+  named('CreateSnapshot generates a name if none is given', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     const { name } = await accepted(
       world.call('CreateSnapshot', { subscription: world.subscription('orders-sub') }),

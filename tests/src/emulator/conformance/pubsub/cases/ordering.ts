@@ -1,4 +1,4 @@
-/** Ordering keys: what is held back, and what comes again with what. */
+/** Ordering keys: which messages are blocked, and which are redelivered together. */
 import assert from 'node:assert/strict';
 import { of, type PubsubCase, same } from '../expect.ts';
 import { ORDERING, PROTO } from '../sources.ts';
@@ -8,7 +8,10 @@ const make = of('Ordering');
 const SUB = 'orders-sub';
 const ORDERED = { enableMessageOrdering: true };
 
-/** Each message is its key and a number: a1, a2, b1. One request each, as a request holds one key. */
+/**
+ * Each message is its key plus a number, such as a1, a2 or b1. Each gets its own request, because a request can have
+ * only one key.
+ */
 async function publishAll(
   world: PubsubWorld,
   options: Fields,
@@ -20,7 +23,7 @@ async function publishAll(
 const more = (world: PubsubWorld, content: string) =>
   world.publish('orders', { data: Buffer.from(content), orderingKey: content[0] });
 
-/** Takes and acknowledges until `count` have come, in whatever portions the server hands out. */
+/** Pulls and acknowledges until `count` messages have arrived, in batches of any size. */
 async function drain(world: PubsubWorld, count: number): Promise<string> {
   const all: ReceivedMessage[] = [];
   for (let round = 0; round < 20 && all.length < count; round += 1) {
@@ -66,7 +69,7 @@ export const ordering: readonly PubsubCase[] = [
     }
   }),
   make(
-    'While a message of a key is outstanding the next pull gets none of that key',
+    'Pull returns no message of an ordering key while an earlier message is outstanding',
     ORDERING,
     async (world) => {
       await publishAll(world, ORDERED, 'a1', 'a2');
@@ -74,24 +77,28 @@ export const ordering: readonly PubsubCase[] = [
       same(texts(await world.pull(SUB)), '');
     },
   ),
-  make('Another key is not held back', ORDERING, async (world) => {
+  make('An outstanding message does not block another ordering key', ORDERING, async (world) => {
     await publishAll(world, ORDERED, 'a1', 'a2', 'b1');
     const [first] = await world.receive(SUB, 1);
     const rest = await world.receive(SUB, 1);
     same(texts(first === undefined ? [] : [first, ...rest]), 'a1,b1');
   }),
-  make('After the acknowledgement the next of the key comes', ORDERING, async (world) => {
-    await publishAll(world, ORDERED, 'a1', 'a2');
-    await world.ack(SUB, ...(await world.receive(SUB, 1)));
-    same(texts(await world.receive(SUB, 1)), 'a2');
-  }),
-  make('A nacked message comes again before the later ones of its key', ORDERING, async (world) => {
+  make(
+    'The next message of an ordering key is delivered after the acknowledgement',
+    ORDERING,
+    async (world) => {
+      await publishAll(world, ORDERED, 'a1', 'a2');
+      await world.ack(SUB, ...(await world.receive(SUB, 1)));
+      same(texts(await world.receive(SUB, 1)), 'a2');
+    },
+  ),
+  make('A nacked message is redelivered before later messages with the same key', ORDERING, async (world) => {
     await publishAll(world, ORDERED, 'a1', 'a2', 'a3');
     await world.nack(SUB, ...(await world.receive(SUB, 1)));
     same(await drain(world, 3), 'a1,a2,a3');
   }),
   make(
-    'After a nack of the second, the second and everything later come again in order',
+    'Nacking the second message of a key redelivers it and all later messages in order',
     ORDERING,
     async (world) => {
       await publishAll(world, ORDERED, 'a0', 'a1', 'a2', 'a3');
@@ -103,7 +110,7 @@ export const ordering: readonly PubsubCase[] = [
     },
   ),
   make(
-    'Redelivery of a message brings the later ones of its key again, acknowledged or not',
+    'Redelivering a message also redelivers later messages of its key, even if acknowledged',
     ORDERING,
     async (world) => {
       await world.create('orders', SUB, ORDERED);
@@ -124,7 +131,7 @@ export const ordering: readonly PubsubCase[] = [
     await world.pass(10_500);
     same(await drain(world, 3), 'a1,a2,a3');
   }),
-  make('A backoff of a message holds back the later ones of its key', ORDERING, async (world) => {
+  make("A message's backoff blocks later messages with the same key", ORDERING, async (world) => {
     const retryPolicy = { minimumBackoff: { seconds: '3' }, maximumBackoff: { seconds: '60' } };
     await publishAll(world, { ...ORDERED, retryPolicy }, 'a1', 'a2');
     const got = await world.receive(SUB, 1);
@@ -133,18 +140,22 @@ export const ordering: readonly PubsubCase[] = [
     await world.pass(3_500);
     same(await drain(world, 2), 'a1,a2');
   }),
-  make('Messages without a key are not held back', ORDERING, async (world) => {
+  make('Messages without an ordering key are not blocked', ORDERING, async (world) => {
     await world.create('orders', SUB, ORDERED);
     await world.publish('orders', 'x', 'y');
     const got = [...(await world.receive(SUB, 1)), ...(await world.receive(SUB, 1))];
     same(got.length, 2);
   }),
-  make('Without message ordering a key holds nothing back, and is still shown', PROTO, async (world) => {
-    await publishAll(world, {}, 'a1', 'a2');
-    const got = [...(await world.receive(SUB, 1)), ...(await world.receive(SUB, 1))];
-    same(
-      got.map(({ message }) => message.orderingKey),
-      ['a', 'a'],
-    );
-  }),
+  make(
+    'Without message ordering, the ordering key is delivered but blocks no messages',
+    PROTO,
+    async (world) => {
+      await publishAll(world, {}, 'a1', 'a2');
+      const got = [...(await world.receive(SUB, 1)), ...(await world.receive(SUB, 1))];
+      same(
+        got.map(({ message }) => message.orderingKey),
+        ['a', 'a'],
+      );
+    },
+  ),
 ];

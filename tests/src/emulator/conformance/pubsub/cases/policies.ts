@@ -95,27 +95,31 @@ export const policies: readonly PubsubCase[] = [
     await set(world, name, { bindings: [viewer] });
     same(shown(await get(world, name)), { version: 1, bindings: [viewer] });
   }),
-  make('SetIamPolicy gives another etag', POLICY, async (world) => {
+  make('SetIamPolicy returns a new etag each time', POLICY, async (world) => {
     const name = await topic(world);
     const first = await set(world, name, { bindings: [PUBLISHER] });
     const second = await set(world, name, { bindings: [PUBLISHER] });
     same((first['etag'] as Buffer).equals(second['etag'] as Buffer), false, 'the same etag');
   }),
-  make('SetIamPolicy with the etag of the policy is OK, with an older one ABORTED', POLICY, async (world) => {
-    const name = await topic(world);
-    const { etag } = await get(world, name);
-    const bindings = [PUBLISHER];
-    await accepted(set(world, name, { bindings, etag }), 'with the etag');
-    await refused(set(world, name, { bindings: [], etag }), 'ABORTED', 'with the old etag');
-    same(shown(await get(world, name)), { version: 1, bindings });
-  }),
-  make('SetIamPolicy without an etag overwrites what is there', POLICY, async (world) => {
+  make(
+    'SetIamPolicy succeeds with the current etag, and returns ABORTED for a stale etag',
+    POLICY,
+    async (world) => {
+      const name = await topic(world);
+      const { etag } = await get(world, name);
+      const bindings = [PUBLISHER];
+      await accepted(set(world, name, { bindings, etag }), 'with the etag');
+      await refused(set(world, name, { bindings: [], etag }), 'ABORTED', 'with the old etag');
+      same(shown(await get(world, name)), { version: 1, bindings });
+    },
+  ),
+  make('SetIamPolicy without an etag overwrites the existing policy', POLICY, async (world) => {
     const name = await topic(world);
     await set(world, name, { bindings: [PUBLISHER] });
     await accepted(set(world, name, { bindings: [] }), 'SetIamPolicy');
     same(shown(await get(world, name)), { version: 0, bindings: [] });
   }),
-  make('A topic created anew has no policy', IAM, async (world) => {
+  make('A recreated topic has an empty policy', IAM, async (world) => {
     const name = await topic(world);
     await set(world, name, { bindings: [PUBLISHER] });
     await world.call('DeleteTopic', { topic: name });
@@ -137,8 +141,8 @@ export const policies: readonly PubsubCase[] = [
     version: 1,
     bindings: [{ ...PUBLISHER, condition: { expression: 'true' } }],
   }),
-  refusedPolicy('A version 2', { version: 2, bindings: [PUBLISHER] }),
-  refusedPolicy('A role that there is not', { bindings: [{ ...PUBLISHER, role: 'roles/pubsub.none' }] }),
+  refusedPolicy('A policy of version 2', { version: 2, bindings: [PUBLISHER] }),
+  refusedPolicy('An unknown role', { bindings: [{ ...PUBLISHER, role: 'roles/pubsub.none' }] }),
   refusedPolicy('A role without its prefix', { bindings: [{ ...PUBLISHER, role: 'publisher' }] }),
   refusedPolicy('A member without a type', { bindings: [{ ...PUBLISHER, members: ['a@example.com'] }] }),
   refusedPolicy('A binding without members', { bindings: [{ ...PUBLISHER, members: [] }] }),
@@ -147,11 +151,11 @@ export const policies: readonly PubsubCase[] = [
       { ...PUBLISHER, members: Array.from({ length: 1_501 }, (_, index) => `user:u${index}@example.com`) },
     ],
   }),
-  make('GetIamPolicy and SetIamPolicy of a missing topic are NOT_FOUND', IAM, async (world) => {
+  make('GetIamPolicy and SetIamPolicy of a missing topic return NOT_FOUND', IAM, async (world) => {
     await refused(get(world, world.topic('missing')), 'NOT_FOUND', 'GetIamPolicy');
     await refused(set(world, world.topic('missing'), { bindings: [] }), 'NOT_FOUND', 'SetIamPolicy');
   }),
-  make('TestIamPermissions of a missing topic is an empty list, and no error', IAM, async (world) => {
+  make('TestIamPermissions of a missing topic returns an empty list', IAM, async (world) => {
     const request = { resource: world.topic('missing'), permissions: ['pubsub.topics.get'] };
     same((await accepted(world.call('TestIamPermissions', request), 'it'))['permissions'], []);
   }),
@@ -161,7 +165,7 @@ export const policies: readonly PubsubCase[] = [
       await refused(world.call('TestIamPermissions', request), 'INVALID_ARGUMENT', 'it');
     }),
   ),
-  make('A project has no policy here', IAM, (world) =>
+  make('GetIamPolicy of a project returns INVALID_ARGUMENT', IAM, (world) =>
     refused(get(world, `projects/${world.project}`), 'INVALID_ARGUMENT', 'GetIamPolicy'),
   ),
 ];

@@ -1,4 +1,4 @@
-/** What may be published: limits of messages and requests, all in bytes. */
+/** Publishing, and the limits of messages and requests. All sizes are in bytes. */
 import assert from 'node:assert/strict';
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import { PROTO, PUBLISHER, QUOTAS } from '../sources.ts';
@@ -6,7 +6,7 @@ import { text, type Fields, type PubsubWorld } from '../world.ts';
 
 const make = of('Publishing');
 const data = Buffer.from('x');
-/** "10 MB" in the documents, which the service reads strictly: its error names 10000000, not 10 MiB. */
+/** The documentation says "10 MB". The service's error message names 10000000 bytes, not 10 MiB. */
 const MAX_BYTES = 10_000_000;
 
 const many = (count: number): Readonly<Record<string, string>> =>
@@ -72,24 +72,28 @@ const refusing = async (world: PubsubWorld, what: string, ...messages: readonly 
 };
 
 export const publishing: readonly PubsubCase[] = [
-  make('Carries data, attributes, ordering key and publish time unchanged', PROTO, async (world) => {
-    await world.create('orders', 'orders-sub');
-    const bytes = Buffer.from('00fffe80c328', 'hex');
-    const before = world.now();
-    const topic = world.pubsub.topic('orders', { messageOrdering: true });
-    const id = await topic.publishMessage({
-      data: bytes,
-      attributes: { käse: 'ü 日本 🚀' },
-      orderingKey: 'k',
-    });
-    const [{ message } = assert.fail('nothing came')] = await world.receive('orders-sub', 1);
-    same(message.data, bytes);
-    same({ ...message.attributes }, { käse: 'ü 日本 🚀' });
-    same([message.orderingKey, message.messageId], ['k', id]);
-    const publishTime = Number(message.publishTime?.seconds) * 1000;
-    assert.ok(Math.abs(publishTime - before) < 5_000, `publish time ${publishTime}, at ${before}`);
-  }),
-  make('Answers a message ID for each message, in their order', PROTO, async (world) => {
+  make(
+    'A message is delivered with its data, attributes, ordering key and publish time',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'orders-sub');
+      const bytes = Buffer.from('00fffe80c328', 'hex');
+      const before = world.now();
+      const topic = world.pubsub.topic('orders', { messageOrdering: true });
+      const id = await topic.publishMessage({
+        data: bytes,
+        attributes: { käse: 'ü 日本 🚀' },
+        orderingKey: 'k',
+      });
+      const [{ message } = assert.fail('nothing came')] = await world.receive('orders-sub', 1);
+      same(message.data, bytes);
+      same({ ...message.attributes }, { käse: 'ü 日本 🚀' });
+      same([message.orderingKey, message.messageId], ['k', id]);
+      const publishTime = Number(message.publishTime?.seconds) * 1000;
+      assert.ok(Math.abs(publishTime - before) < 5_000, `publish time ${publishTime}, at ${before}`);
+    },
+  ),
+  make('Publish returns a message ID for each message, in order', PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     const ids = await world.publish('orders', 'a', 'b', 'c');
     const got = await world.receive('orders-sub', 3);
@@ -99,7 +103,7 @@ export const publishing: readonly PubsubCase[] = [
       ['a', 'b', 'c'],
     );
   }),
-  make('Assigns message ID and publish time whatever the publisher says', PROTO, async (world) => {
+  make('Publish ignores a message ID and publish time that the publisher sets', PROTO, async (world) => {
     const publishTime = { seconds: 1, nanos: 0 };
     const [id] = await published(world, 'it', { data, messageId: 'mine', publishTime });
     const [{ message } = assert.fail('nothing came')] = await world.receive('orders-sub', 1);
@@ -135,13 +139,13 @@ export const publishing: readonly PubsubCase[] = [
     const [got] = await world.receive('orders-sub', 1);
     same(got?.message.data.length, MAX_BYTES);
   }),
-  make('A message of 10 MiB is INVALID_ARGUMENT', QUOTAS, (world) =>
+  make('A message of 10 MiB returns INVALID_ARGUMENT', QUOTAS, (world) =>
     refusing(world, 'a message of 10 MiB', { data: Buffer.alloc(10_485_760, 1) }),
   ),
-  make('A message of 11 MiB is INVALID_ARGUMENT', QUOTAS, (world) =>
+  make('A message of 11 MiB returns INVALID_ARGUMENT', QUOTAS, (world) =>
     refusing(world, 'a message of 11 MiB', { data: Buffer.alloc(11 * 1_048_576, 1) }),
   ),
-  make('A request of more than 10,000,000 bytes is INVALID_ARGUMENT', QUOTAS, (world) => {
+  make('A request of more than 10,000,000 bytes returns INVALID_ARGUMENT', QUOTAS, (world) => {
     const half = { data: Buffer.alloc(MAX_BYTES / 2 + 1, 1) };
     return refusing(world, 'two halves of one byte too many', half, half);
   }),
@@ -149,14 +153,16 @@ export const publishing: readonly PubsubCase[] = [
     const ids = await published(world, 'it', ...Array.from({ length: 1000 }, () => ({ data })));
     same(new Set(ids).size, 1000);
   }),
-  make('A request of 1,001 messages is INVALID_ARGUMENT', QUOTAS, (world) =>
+  make('A request of 1,001 messages returns INVALID_ARGUMENT', QUOTAS, (world) =>
     refusing(world, '1,001 messages', ...Array.from({ length: 1001 }, () => ({ data }))),
   ),
-  make('A request of no messages is INVALID_ARGUMENT', PROTO, (world) => refusing(world, 'no messages')),
-  make('A message without data and attributes is INVALID_ARGUMENT', PROTO, (world) =>
+  make('A request without messages returns INVALID_ARGUMENT', PROTO, (world) =>
+    refusing(world, 'no messages'),
+  ),
+  make('A message without data or attributes returns INVALID_ARGUMENT', PROTO, (world) =>
     refusing(world, 'an empty message', {}),
   ),
-  make('A message that has only an ordering key is INVALID_ARGUMENT', PROTO, (world) =>
+  make('A message that has only an ordering key returns INVALID_ARGUMENT', PROTO, (world) =>
     refusing(world, 'a message without data and attributes', { orderingKey: 'k' }),
   ),
   make('A message that has only attributes is accepted', PROTO, async (world) => {
@@ -167,10 +173,10 @@ export const publishing: readonly PubsubCase[] = [
       refusing(world, `the key ${key}`, { data, attributes: { [key]: 'v' } }),
     ),
   ),
-  make('One request with two ordering keys is INVALID_ARGUMENT', PROTO, (world) =>
+  make('One request with two ordering keys returns INVALID_ARGUMENT', PROTO, (world) =>
     refusing(world, 'two keys', { data, orderingKey: 'a' }, { data, orderingKey: 'b' }),
   ),
-  make('When one message of a request is refused, none is stored', PROTO, async (world) => {
+  make('If one message of a request is rejected, no message is stored', PROTO, async (world) => {
     await refusing(world, 'an empty message after a good one', { data }, {});
     same(await world.pull('orders-sub'), []);
   }),

@@ -18,7 +18,7 @@ const byIds = (world: PubsubWorld, method: string, ackIds: readonly string[], ac
   world.call(method, { subscription: world.subscription(SUB), ackIds, ackDeadlineSeconds });
 
 export const pulling: readonly PubsubCase[] = [
-  make('Pull answers at most as many messages as asked for', PROTO, async (world) => {
+  make('Pull returns at most maxMessages messages', PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a', 'b', 'c');
     let all = 0;
@@ -30,7 +30,7 @@ export const pulling: readonly PubsubCase[] = [
     }
     same(all, 3, 'messages in all');
   }),
-  make('Pull of an empty subscription answers no message', PROTO, async (world) => {
+  make('Pull of an empty subscription returns no messages', PROTO, async (world) => {
     await world.create('orders', SUB);
     same(await world.pull(SUB), []);
   }),
@@ -42,7 +42,7 @@ export const pulling: readonly PubsubCase[] = [
     same(((await answer)['receivedMessages'] as unknown[]).length, 1, 'it answered without the message');
   }),
   make(
-    'Pull without return_immediately answers after a bounded time when nothing comes',
+    'Pull without return_immediately eventually returns an empty response if no message arrives',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -58,7 +58,7 @@ export const pulling: readonly PubsubCase[] = [
       await refused(world.pull(SUB, maxMessages), 'INVALID_ARGUMENT', `max_messages ${maxMessages}`);
     }),
   ),
-  make('Pull of a push subscription is FAILED_PRECONDITION', ERROR_CODES, async (world) => {
+  make('Pull of a push subscription returns FAILED_PRECONDITION', ERROR_CODES, async (world) => {
     const { url } = await world.endpoint();
     await world.create('orders', SUB, { pushConfig: { pushEndpoint: url } });
     await refused(world.pull(SUB), 'FAILED_PRECONDITION', 'Pull');
@@ -70,7 +70,7 @@ export const pulling: readonly PubsubCase[] = [
     await one(world);
     same(await world.pull(SUB), []);
   }),
-  make('An acknowledged message does not come again after its deadline', PROTO, async (world) => {
+  make('An acknowledged message is not redelivered after its deadline', PROTO, async (world) => {
     await world.ack(SUB, await one(world));
     await world.pass(11_000);
     same(await world.pull(SUB), []);
@@ -79,29 +79,29 @@ export const pulling: readonly PubsubCase[] = [
     await world.nack(SUB, await one(world));
     same(texts(await world.receive(SUB, 1)), 'a');
   }),
-  make('Every delivery has an ack ID of its own', PROTO, async (world) => {
+  make('Every delivery has a different ack ID', PROTO, async (world) => {
     const first = await one(world);
     await world.nack(SUB, first);
     const [second] = await world.receive(SUB, 1);
     assert.notEqual(second?.ackId, first.ackId);
   }),
-  make('Acknowledging twice is no error', PROTO, async (world) => {
+  make('Acknowledging twice succeeds', PROTO, async (world) => {
     const got = await one(world);
     await world.ack(SUB, got);
     await accepted(world.ack(SUB, got), 'the second acknowledgement');
   }),
-  make('Acknowledging after the deadline is no error', PROTO, async (world) => {
+  make('Acknowledging after the deadline succeeds', PROTO, async (world) => {
     const got = await one(world);
     await world.pass(11_000);
     await accepted(world.ack(SUB, got), 'the late acknowledgement');
   }),
-  make('Acknowledge of a subscription that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('Acknowledge of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(byIds(world, 'Acknowledge', ['x']), 'NOT_FOUND', 'Acknowledge'),
   ),
-  make('ModifyAckDeadline of a subscription that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('ModifyAckDeadline of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(byIds(world, 'ModifyAckDeadline', ['x']), 'NOT_FOUND', 'ModifyAckDeadline'),
   ),
-  make('Pull of a subscription that does not exist is NOT_FOUND', ERROR_CODES, (world) =>
+  make('Pull of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(world.pull('missing'), 'NOT_FOUND', 'Pull'),
   ),
   ...['Acknowledge', 'ModifyAckDeadline'].flatMap((method) => [
@@ -120,16 +120,16 @@ export const pulling: readonly PubsubCase[] = [
     }),
     make(`${method} of nearly 512 KiB of ack IDs is accepted`, QUOTAS, async (world) => {
       const { ackId } = await one(world);
-      // Less a tenth, because the limit may count more than the letters of the IDs.
+      // Stays a tenth below the limit, because the limit may count more than the characters of the IDs.
       const ids = Array.from({ length: Math.floor(470_000 / (ackId.length + 3)) }, () => ackId);
       await accepted(byIds(world, method, ids), `${ids.length} ack IDs`);
     }),
   ]),
-  make('ModifyAckDeadline to 601 s is INVALID_ARGUMENT', PROTO, async (world) => {
+  make('ModifyAckDeadline to 601 s returns INVALID_ARGUMENT', PROTO, async (world) => {
     const got = await one(world);
     await refused(world.modify(SUB, 601, got), 'INVALID_ARGUMENT', '601 s');
   }),
-  make('ModifyAckDeadline to -1 s is INVALID_ARGUMENT', PROTO, async (world) => {
+  make('ModifyAckDeadline to -1 s returns INVALID_ARGUMENT', PROTO, async (world) => {
     const got = await one(world);
     await refused(world.modify(SUB, -1, got), 'INVALID_ARGUMENT', '-1 s');
   }),

@@ -1,4 +1,4 @@
-/** What a push endpoint's answer means, and when a message is pushed again. */
+/** How Pub/Sub treats a push endpoint's responses, and when it redelivers a message. */
 import assert from 'node:assert/strict';
 import { never, of, until, type PubsubCase, same } from '../expect.ts';
 import { pushedText, type Answering } from '../endpoint.ts';
@@ -16,7 +16,7 @@ async function pushing(world: PubsubWorld, answer: Answering, options: Fields = 
   return endpoint;
 }
 
-/** Lets time go on in small steps until the endpoint has had so many requests, at most ten seconds. */
+/** Advances time in small steps, for at most ten seconds, until the endpoint has received `count` requests. */
 async function waitFor(
   world: PubsubWorld,
   got: readonly unknown[],
@@ -34,7 +34,7 @@ const status =
   (code: number): Answering =>
   (_, index, response) => {
     if (index > 0 || code !== 102) return index > 0 ? 204 : code;
-    // 102 is an interim answer; the final one does not come.
+    // 102 is an interim response. The endpoint never sends a final response.
     response.writeProcessing();
     return undefined;
   };
@@ -45,9 +45,9 @@ export const pushAnswers: readonly PubsubCase[] = [
       const { got } = await pushing(world, status(code));
       await world.publish('orders', 'a');
       await until(() => got.length > 0, 'pushed', 8_000);
-      // The server reads the answer before time goes on.
+      // Lets the server read the response before the clock advances.
       await never(() => got.length > 1, 'it was pushed again at once', 300);
-      // Longer than the deadline, and than the backoff would be.
+      // Longer than the ack deadline and any backoff.
       await world.pass(12_000);
       await never(() => got.length > 1, 'it was pushed again');
     }),
@@ -59,7 +59,7 @@ export const pushAnswers: readonly PubsubCase[] = [
       await waitFor(world, got, 2, 'pushed again');
     }),
   ),
-  answers('A connection that breaks off is a nack', PUSH, async (world) => {
+  answers('A dropped push connection counts as a nack', PUSH, async (world) => {
     const { got } = await pushing(world, (_, index, response) => {
       if (index > 0) return 204;
       response.destroy();
@@ -69,7 +69,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     await waitFor(world, got, 2, 'pushed again');
   }),
   answers(
-    'An endpoint that does not answer within the ack deadline gets the message again',
+    'A message is pushed again if the endpoint does not respond within the ack deadline',
     PROTO,
     async (world) => {
       const { got } = await pushing(world, (_, index) => (index > 0 ? 204 : undefined));
@@ -80,7 +80,7 @@ export const pushAnswers: readonly PubsubCase[] = [
       await waitFor(world, got, 2, 'pushed again');
     },
   ),
-  answers('The ack deadline of the subscription is the limit of the request', PROTO, async (world) => {
+  answers("The subscription's ack deadline is the timeout of a push request", PROTO, async (world) => {
     const { got } = await pushing(world, (_, index) => (index > 0 ? 204 : undefined), {
       ackDeadlineSeconds: 20,
     });
@@ -90,7 +90,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     await never(() => got.length > 1, 'it was pushed again before the deadline of 20 s');
   }),
 
-  again('The retry policy holds from the first redelivery on', PROTO, async (world) => {
+  again("The retry policy's backoff applies to the first push redelivery", PROTO, async (world) => {
     const retryPolicy = { minimumBackoff: seconds(3), maximumBackoff: seconds(60) };
     const { got } = await pushing(world, (_, index) => (index > 0 ? 204 : 500), { retryPolicy });
     await world.publish('orders', 'a');
@@ -99,7 +99,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     await never(() => got.length > 1, 'it was pushed again within 2 s of a minimum backoff of 3 s');
     await waitFor(world, got, 2, 'pushed again');
   }),
-  again('Without a retry policy the backoff grows', PUSH_BACKOFF, async (world) => {
+  again('Without a retry policy, the push backoff grows', PUSH_BACKOFF, async (world) => {
     const at: number[] = [];
     const { got } = await pushing(world, () => {
       at.push(world.now());
@@ -114,7 +114,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     const [first = 0, last = 0] = [gaps[0], gaps[4]];
     assert.ok(last >= first * 4, `the gaps are ${gaps.map((gap) => Math.round(gap)).join(', ')} ms`);
   }),
-  again('A message is pushed again in the same form, with the attempt counted', PUSH, async (world) => {
+  again('A redelivered push has an incremented deliveryAttempt', PUSH, async (world) => {
     await world.pubsub.createTopic('orders');
     const deadLetterPolicy = { deadLetterTopic: world.topic('orders'), maxDeliveryAttempts: 5 };
     const { got } = await pushing(world, (_, index) => (index > 0 ? 204 : 500), { deadLetterPolicy });
@@ -129,7 +129,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     await until(() => endpoint.open() >= 20, 'twenty at once', 5_000).catch(() => {});
     assert.ok(endpoint.open() >= 20, `of 20 messages ${endpoint.open()} were in flight at once`);
   }),
-  again('Of one ordering key one push is in flight at a time, in order', ORDERING, async (world) => {
+  again('Messages with one ordering key are pushed one at a time, in order', ORDERING, async (world) => {
     let open = 0;
     let most = 0;
     const { got } = await pushing(
@@ -148,7 +148,7 @@ export const pushAnswers: readonly PubsubCase[] = [
     same([got.map(pushedText), most], [contents, 1]);
   }),
   again(
-    'A failed push of an ordering key comes again before the next of the key',
+    'A failed push is retried before the next message with the same ordering key',
     ORDERING,
     async (world) => {
       const { got } = await pushing(world, (_, index) => (index === 1 ? 500 : 204), {
@@ -161,7 +161,7 @@ export const pushAnswers: readonly PubsubCase[] = [
       same(got.map(pushedText), ['a1', 'a2', 'a2', 'a3']);
     },
   ),
-  again('Every one of 200 messages is pushed', PUSH, async (world) => {
+  again('All 200 published messages are pushed', PUSH, async (world) => {
     const { got } = await pushing(world, () => 204);
     await world.publish('orders', ...Array.from({ length: 200 }, (_, index) => `${index}`));
     await until(() => new Set(got.map(pushedText)).size === 200, '200 messages pushed', 10_000);

@@ -1,4 +1,4 @@
-/** What a push endpoint gets: the wrapped and the unwrapped form, and the token. */
+/** The request that a push endpoint receives: the wrapped and unwrapped formats, and the token. */
 import assert from 'node:assert/strict';
 import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { of, until, type PubsubCase, same } from '../expect.ts';
@@ -12,7 +12,7 @@ const token = of('Push, authenticated');
 const SUB = 'orders-sub';
 const ACCOUNT = 'pusher@example.iam.gserviceaccount.com';
 
-/** Publishes one message to a push subscription, and returns what the endpoint got. */
+/** Publishes one message to a push subscription, and returns the request that the endpoint received. */
 async function pushed(
   world: PubsubWorld,
   message: Fields,
@@ -30,7 +30,7 @@ const DATA = Buffer.from('00fffe80c328', 'hex');
 const bare = { push: { noWrapper: { writeMetadata: false } } };
 const metadata = { push: { noWrapper: { writeMetadata: true } } };
 
-/** The claims of a token, its signature checked against the keys of the stack. */
+/** Verifies the token's signature with the stack's keys, and returns its claims. */
 function claims(world: PubsubWorld, { headers: { authorization = '' } }: Pushed): Record<string, unknown> {
   assert.match(authorization, /^Bearer .+\..+\./, 'the push has no Authorization header with a token');
   const [header = '', payload = '', signature = ''] = authorization.replace(/^Bearer /, '').split('.');
@@ -45,12 +45,12 @@ function claims(world: PubsubWorld, { headers: { authorization = '' } }: Pushed)
 }
 
 export const pushForm: readonly PubsubCase[] = [
-  wrapped('The body names the subscription, and the data in base64', PUSH, async (world) => {
+  wrapped('The body has the subscription name and the base64-encoded data', PUSH, async (world) => {
     const got = await pushed(world, { data: DATA });
     const { subscription, message } = envelope(got);
     same([subscription, message['data']], [world.subscription(SUB), DATA.toString('base64')]);
   }),
-  wrapped('It is a POST of application/json', PUSH, async (world) => {
+  wrapped('A wrapped push has the content type application/json', PUSH, async (world) => {
     assert.match((await pushed(world, { data: DATA })).headers['content-type'] ?? '', /^application\/json/);
   }),
   wrapped('The body has the attributes', PUSH, async (world) => {
@@ -58,12 +58,12 @@ export const pushForm: readonly PubsubCase[] = [
     const got = await pushed(world, { data: DATA, attributes });
     same(envelope(got).message['attributes'], attributes);
   }),
-  wrapped('The body has the message ID in both spellings', PUSH, async (world) => {
+  wrapped('The body has both messageId and message_id', PUSH, async (world) => {
     const got = await pushed(world, { data: DATA });
     const { messageId, message_id: snake } = envelope(got).message;
     same([messageId, snake], [got.id, got.id]);
   }),
-  wrapped('The body has the publish time in both spellings', PUSH, async (world) => {
+  wrapped('The body has both publishTime and publish_time', PUSH, async (world) => {
     const got = await pushed(world, { data: DATA });
     const { publishTime, publish_time: snake } = envelope(got).message;
     assert.match(String(publishTime), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z$/);
@@ -87,7 +87,7 @@ export const pushForm: readonly PubsubCase[] = [
   wrapped('Without a dead-letter policy the body has no delivery attempt', PUSH, async (world) => {
     same('deliveryAttempt' in envelope(await pushed(world, { data: DATA })), false);
   }),
-  wrapped('A message without data has none in the body', PROTO, async (world) => {
+  wrapped('The body has no data for a message with only attributes', PROTO, async (world) => {
     const got = await pushed(world, { attributes: { only: 'attributes' } });
     assert.ok([undefined, ''].includes(envelope(got).message['data'] as string | undefined));
   }),
@@ -109,7 +109,7 @@ export const pushForm: readonly PubsubCase[] = [
     same([headers['tenant'], headers['x-colour']], ['a', 'b c']);
   }),
   unwrapped(
-    'With write_metadata headers have message ID, publish time and subscription',
+    'With write_metadata, the message ID, publish time and subscription are headers',
     UNWRAPPING,
     async (world) => {
       const { headers, id } = await pushed(world, { data: DATA }, metadata);
@@ -123,7 +123,7 @@ export const pushForm: readonly PubsubCase[] = [
     const seen = Object.keys(headers).filter((name) => name.startsWith('x-goog'));
     same(headers['x-goog-pubsub-ordering-key'], 'k', `the headers are ${seen.join()}`);
   }),
-  unwrapped('An attribute content-type is the type of the body', UNWRAPPING, async (world) => {
+  unwrapped('A content-type attribute sets the Content-Type header', UNWRAPPING, async (world) => {
     const { headers } = await pushed(
       world,
       { data: DATA, attributes: { 'content-type': 'text/csv' } },
@@ -131,53 +131,49 @@ export const pushForm: readonly PubsubCase[] = [
     );
     same(headers['content-type'], 'text/csv');
   }),
-  unwrapped('Attributes of a CloudEvent make a binary CloudEvent', UNWRAPPING, async (world) => {
-    const attributes = { 'ce-id': '1', 'ce-type': 't', 'ce-source': 's', 'ce-specversion': '1.0' };
-    const { headers } = await pushed(world, { data: Buffer.from('{}'), attributes }, metadata);
-    for (const [name, value] of Object.entries(attributes)) same(headers[name], value);
-  }),
-  unwrapped('GetSubscription shows how it is unwrapped', PROTO, async (world) => {
+  unwrapped(
+    'CloudEvent attributes become the headers of a binary-mode CloudEvent',
+    UNWRAPPING,
+    async (world) => {
+      const attributes = { 'ce-id': '1', 'ce-type': 't', 'ce-source': 's', 'ce-specversion': '1.0' };
+      const { headers } = await pushed(world, { data: Buffer.from('{}'), attributes }, metadata);
+      for (const [name, value] of Object.entries(attributes)) same(headers[name], value);
+    },
+  ),
+  unwrapped('GetSubscription returns the noWrapper setting', PROTO, async (world) => {
     await pushed(world, { data: DATA }, metadata);
     const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
     same((found['pushConfig'] as Fields)['noWrapper'], { writeMetadata: true });
   }),
-  wrapped(
-    'GetSubscription names the version of the envelope, though it was created without',
-    PROTO,
-    async (world) => {
-      await pushed(world, { data: DATA });
-      const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
-      const { attributes } = found['pushConfig'] as { attributes: Record<string, string> };
-      assert.match(
-        attributes['x-goog-version'] ?? '',
-        /^v1/,
-        `its attributes are ${JSON.stringify(attributes)}`,
-      );
-    },
-  ),
+  wrapped('GetSubscription returns a default x-goog-version for the push config', PROTO, async (world) => {
+    await pushed(world, { data: DATA });
+    const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
+    const { attributes } = found['pushConfig'] as { attributes: Record<string, string> };
+    assert.match(
+      attributes['x-goog-version'] ?? '',
+      /^v1/,
+      `its attributes are ${JSON.stringify(attributes)}`,
+    );
+  }),
 
-  token(
-    'A push carries a token that can be verified, for the account and the audience',
-    PUSH_TOKENS,
-    async (world) => {
-      const oidcToken = { serviceAccountEmail: ACCOUNT, audience: 'https://me.example' };
-      const {
-        aud,
-        email,
-        email_verified: verified,
-        iss,
-      } = claims(world, await pushed(world, { data: DATA }, { push: { oidcToken } }));
-      same([aud, email, verified], ['https://me.example', ACCOUNT, true]);
-      assert.match(String(iss), /^(https:\/\/)?accounts\.google\.com$/);
-    },
-  ),
-  token('The token is valid now, and for an hour at most', PUSH_TOKENS, async (world) => {
+  token('A push carries a signed token for the service account and audience', PUSH_TOKENS, async (world) => {
+    const oidcToken = { serviceAccountEmail: ACCOUNT, audience: 'https://me.example' };
+    const {
+      aud,
+      email,
+      email_verified: verified,
+      iss,
+    } = claims(world, await pushed(world, { data: DATA }, { push: { oidcToken } }));
+    same([aud, email, verified], ['https://me.example', ACCOUNT, true]);
+    assert.match(String(iss), /^(https:\/\/)?accounts\.google\.com$/);
+  }),
+  token('The token is currently valid and lasts at most an hour', PUSH_TOKENS, async (world) => {
     const oidcToken = { serviceAccountEmail: ACCOUNT };
     const { iat, exp } = claims(world, await pushed(world, { data: DATA }, { push: { oidcToken } }));
     const now = world.now() / 1_000;
     assert.ok(Number(iat) <= now + 1 && Number(exp) > now && Number(exp) - Number(iat) <= 3_600);
   }),
-  token('Without an audience it is the endpoint', PROTO, async (world) => {
+  token("The token's audience is the push endpoint by default", PROTO, async (world) => {
     const oidcToken = { serviceAccountEmail: ACCOUNT };
     const got = await pushed(world, { data: DATA }, { push: { oidcToken } });
     same(claims(world, got)['aud'], got.endpoint.url);

@@ -1,4 +1,4 @@
-/** From pull to push and back. */
+/** Switching a subscription between pull and push. */
 import { pushedText } from '../endpoint.ts';
 import { of, refused, same, until, type PubsubCase } from '../expect.ts';
 import { ERROR_CODES, PROTO, PUSH } from '../sources.ts';
@@ -9,7 +9,7 @@ const SUB = 'orders-sub';
 
 export const pushTurning: readonly PubsubCase[] = [
   turning(
-    'ModifyPushConfig turns a pull subscription into a push one, backlog included',
+    'ModifyPushConfig switches a pull subscription to push, including its backlog',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -21,7 +21,7 @@ export const pushTurning: readonly PubsubCase[] = [
       same(got.map(pushedText).join(), 'a');
     },
   ),
-  turning('An empty push config turns it into a pull one', PROTO, async (world) => {
+  turning('An empty push config switches a push subscription to pull', PROTO, async (world) => {
     const { url, got } = await world.endpoint();
     await world.create('orders', SUB, { pushConfig: { pushEndpoint: url } });
     await world.call('ModifyPushConfig', { subscription: world.subscription(SUB), pushConfig: {} });
@@ -36,11 +36,11 @@ export const pushTurning: readonly PubsubCase[] = [
     await world.publish('orders', 'a');
     await until(() => got.length > 0, 'pushed', 8_000);
   }),
-  turning('ModifyPushConfig of one that does not exist is NOT_FOUND', ERROR_CODES, (world) => {
+  turning('ModifyPushConfig of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) => {
     const request = { subscription: world.subscription('missing'), pushConfig: {} };
     return refused(world.call('ModifyPushConfig', request), 'NOT_FOUND', 'ModifyPushConfig');
   }),
-  turning('ModifyPushConfig to no http URL is INVALID_ARGUMENT', PUSH, async (world) => {
+  turning('ModifyPushConfig with a non-HTTP URL returns INVALID_ARGUMENT', PUSH, async (world) => {
     await world.create('orders', SUB);
     const request = {
       subscription: world.subscription(SUB),

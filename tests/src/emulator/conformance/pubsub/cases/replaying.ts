@@ -1,4 +1,4 @@
-/** What a seek keeps to: filters, retention, and the state of others. */
+/** How a seek interacts with filters, retention, snapshots and other subscriptions. */
 import { of, refused, type PubsubCase, same } from '../expect.ts';
 import { FILTERS, PROTO, REPLAY } from '../sources.ts';
 import { text, type Fields, type PubsubWorld } from '../world.ts';
@@ -37,16 +37,20 @@ const empty = async (world: PubsubWorld, when: string): Promise<void> =>
   same((await world.pull(SUB)).map(text), [], `messages came ${when}`);
 
 export const replaying: readonly PubsubCase[] = [
-  seek('To a time it brings back nothing of the topic that the filter leaves out', FILTERS, async (world) => {
-    await retainingTopic(world);
-    const start = world.now();
-    await coloured(world, 'blue', 'red');
-    await world.create('orders', SUB, BLUE);
-    await toTime(world, start - 1_000);
-    same(await drain(world, 1), 'blue');
-    await empty(world, 'that do not match');
-  }),
-  seek('To a snapshot it brings back nothing that the filter leaves out', FILTERS, async (world) => {
+  seek(
+    "Seeking to a time replays only the topic's messages that match the filter",
+    FILTERS,
+    async (world) => {
+      await retainingTopic(world);
+      const start = world.now();
+      await coloured(world, 'blue', 'red');
+      await world.create('orders', SUB, BLUE);
+      await toTime(world, start - 1_000);
+      same(await drain(world, 1), 'blue');
+      await empty(world, 'that do not match');
+    },
+  ),
+  seek('Seeking to a snapshot replays only messages that match the filter', FILTERS, async (world) => {
     await world.create('orders', 'all-sub');
     await world.create('orders', SUB, BLUE);
     await coloured(world, 'blue', 'red');
@@ -56,28 +60,36 @@ export const replaying: readonly PubsubCase[] = [
     same(await drain(world, 1), 'blue');
     await empty(world, 'that do not match');
   }),
-  seek('What a seek to the future has purged can be replayed where it is retained', REPLAY, async (world) => {
-    await world.create('orders', SUB, RETAIN);
-    const start = world.now();
-    await world.publish('orders', 'a', 'b');
-    await toTime(world, world.now() + HOUR_MS);
-    await empty(world, 'after the purge');
-    await toTime(world, start - 1_000);
-    same(await drain(world, 2), 'a,b');
-  }),
-  seek('What a seek to a snapshot leaves out can be replayed where it is retained', REPLAY, async (world) => {
-    await world.create('orders', SUB, RETAIN);
-    const start = world.now();
-    await world.publish('orders', 'a');
-    await drain(world, 1);
-    await world.publish('orders', 'b');
-    await capture(world, SUB);
-    await toSnapshot(world);
-    same(await drain(world, 1), 'b');
-    await toTime(world, start - 1_000);
-    same(await drain(world, 2), 'a,b');
-  }),
-  seek('Another subscription of the topic does not move', REPLAY, async (world) => {
+  seek(
+    'Messages purged by a seek to the future can be replayed if they are retained',
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB, RETAIN);
+      const start = world.now();
+      await world.publish('orders', 'a', 'b');
+      await toTime(world, world.now() + HOUR_MS);
+      await empty(world, 'after the purge');
+      await toTime(world, start - 1_000);
+      same(await drain(world, 2), 'a,b');
+    },
+  ),
+  seek(
+    'Messages excluded by a seek to a snapshot can be replayed if they are retained',
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB, RETAIN);
+      const start = world.now();
+      await world.publish('orders', 'a');
+      await drain(world, 1);
+      await world.publish('orders', 'b');
+      await capture(world, SUB);
+      await toSnapshot(world);
+      same(await drain(world, 1), 'b');
+      await toTime(world, start - 1_000);
+      same(await drain(world, 2), 'a,b');
+    },
+  ),
+  seek('A seek does not affect other subscriptions of the topic', REPLAY, async (world) => {
     await world.create('orders', SUB, RETAIN);
     await world.create('orders', 'other-sub', RETAIN);
     const start = world.now();
@@ -88,7 +100,7 @@ export const replaying: readonly PubsubCase[] = [
     same(await drain(world, 1), 'a');
     same(await world.pull('other-sub'), [], 'the other subscription got it again');
   }),
-  seek('Replayed messages of an ordering key come in order', REPLAY, async (world) => {
+  seek('Replayed messages with one ordering key are delivered in order', REPLAY, async (world) => {
     await world.create('orders', SUB, { ...RETAIN, enableMessageOrdering: true });
     const start = world.now();
     for (const each of ['a1', 'a2', 'a3'])
@@ -104,7 +116,7 @@ export const replaying: readonly PubsubCase[] = [
     same(seen, ['a1', 'a2', 'a3']);
   }),
   seek(
-    'Acknowledged messages are replayed as far back as the retention reaches, no further',
+    "A seek replays acknowledged messages only within the subscription's retention",
     PROTO,
     async (world) => {
       await world.create('orders', SUB, { ...RETAIN, messageRetentionDuration: seconds(600) });
@@ -121,7 +133,7 @@ export const replaying: readonly PubsubCase[] = [
     'waits ten minutes',
   ),
   seek(
-    'A topic’s messages are replayed as far back as its retention reaches, no further',
+    'A seek replays a topic’s messages only within the topic’s retention',
     PROTO,
     async (world) => {
       await retainingTopic(world, 600);
@@ -138,13 +150,13 @@ export const replaying: readonly PubsubCase[] = [
     'waits ten minutes',
   ),
 
-  snap('Creating one leaves the backlog as it is', REPLAY, async (world) => {
+  snap('Creating a snapshot does not change the backlog', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a');
     await capture(world, SUB);
     same(await drain(world, 1), 'a');
   }),
-  snap('What is outstanding counts as unacknowledged', REPLAY, async (world) => {
+  snap('A snapshot treats outstanding messages as unacknowledged', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a');
     const got = await world.receive(SUB, 1);
@@ -153,7 +165,7 @@ export const replaying: readonly PubsubCase[] = [
     await toSnapshot(world);
     same(await drain(world, 1), 'a');
   }),
-  snap('After its deletion a new one of the name holds nothing of the old', PROTO, async (world) => {
+  snap("A recreated snapshot has none of the deleted snapshot's messages", PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a');
     await capture(world, SUB);
@@ -163,7 +175,7 @@ export const replaying: readonly PubsubCase[] = [
     await toSnapshot(world);
     await empty(world, 'of the snapshot that was deleted');
   }),
-  snap('It outlives the subscription that it was made from', PROTO, async (world) => {
+  snap('A snapshot outlives the subscription that it was created from', PROTO, async (world) => {
     await world.create('orders', SUB);
     await world.create('orders', 'source-sub');
     await world.publish('orders', 'a');
@@ -173,7 +185,7 @@ export const replaying: readonly PubsubCase[] = [
     await toSnapshot(world);
     same(await drain(world, 1), 'a');
   }),
-  snap('GetSnapshot shows what CreateSnapshot answered', PROTO, async (world) => {
+  snap('GetSnapshot returns the same snapshot as CreateSnapshot', PROTO, async (world) => {
     await world.create('orders', SUB);
     const made = await capture(world, SUB);
     same(await world.call('GetSnapshot', { snapshot: world.snapshot(SNAP) }), made);

@@ -1,4 +1,4 @@
-/** Revisions of schemas: commit, rollback, delete, and what goes with what. */
+/** Schema revisions: commit, rollback, deletion and compatibility. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import {
   AVRO,
@@ -26,14 +26,14 @@ const A = '{"name":"a","type":"string"}';
 const proto = (fields: string): string => `syntax = "proto2"; message R { ${fields} }`;
 
 export const schemaRevisions: readonly PubsubCase[] = [
-  make('CommitSchema makes a revision, which GetSchema then has', SCHEMA_PROTO, async (world) => {
+  make('CommitSchema creates a revision that GetSchema returns', SCHEMA_PROTO, async (world) => {
     const { revisionId } = await createSchema(world, 'AVRO', AVRO);
     const second = await accepted(commit(world, 'AVRO', AVRO_WITH_DEFAULT), 'CommitSchema');
     same(await definitionOf(world), AVRO_WITH_DEFAULT);
     same(await definitionOf(world, String(revisionId)), AVRO);
     same((await revisions(world)).toSorted(), [revisionId, second['revisionId']].map(String).toSorted());
   }),
-  make('ListSchemaRevisions comes in pages', SCHEMA_PROTO, async (world) => {
+  make('ListSchemaRevisions supports pagination', SCHEMA_PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     for (let count = 0; count < 2; count += 1) await commit(world, 'AVRO', AVRO);
     const all = await revisions(world);
@@ -46,23 +46,27 @@ export const schemaRevisions: readonly PubsubCase[] = [
     }
     same(paged, all);
   }),
-  make('CommitSchema of a missing schema is NOT_FOUND', SCHEMA_PROTO, (world) =>
+  make('CommitSchema of a missing schema returns NOT_FOUND', SCHEMA_PROTO, (world) =>
     refused(commit(world, 'AVRO', AVRO), 'NOT_FOUND', 'CommitSchema'),
   ),
-  make('RollbackSchema makes a new revision that is a copy of the named one', SCHEMA_PROTO, async (world) => {
-    const { revisionId } = await createSchema(world, 'AVRO', AVRO);
-    await commit(world, 'AVRO', AVRO_WITH_DEFAULT);
-    const back = await world.call('RollbackSchema', { name: schemaName(world), revisionId });
-    same(back['definition'], AVRO);
-    same(back['revisionId'] === revisionId, false, 'the same ID again');
-    same((await revisions(world)).length, 3);
-  }),
-  make('RollbackSchema to a missing revision is NOT_FOUND', SCHEMA_PROTO, async (world) => {
+  make(
+    'RollbackSchema creates a new revision that copies the given revision',
+    SCHEMA_PROTO,
+    async (world) => {
+      const { revisionId } = await createSchema(world, 'AVRO', AVRO);
+      await commit(world, 'AVRO', AVRO_WITH_DEFAULT);
+      const back = await world.call('RollbackSchema', { name: schemaName(world), revisionId });
+      same(back['definition'], AVRO);
+      same(back['revisionId'] === revisionId, false, 'the same ID again');
+      same((await revisions(world)).length, 3);
+    },
+  ),
+  make('RollbackSchema to a missing revision returns NOT_FOUND', SCHEMA_PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     const request = { name: schemaName(world), revisionId: 'deadbeef' };
     await refused(world.call('RollbackSchema', request), 'NOT_FOUND', 'RollbackSchema');
   }),
-  make('DeleteSchemaRevision deletes the revision behind the @', SCHEMA_PROTO, async (world) => {
+  make('DeleteSchemaRevision deletes the revision named after the @', SCHEMA_PROTO, async (world) => {
     const { revisionId } = await createSchema(world, 'AVRO', AVRO);
     await commit(world, 'AVRO', AVRO_WITH_DEFAULT);
     const name = `${schemaName(world)}@${String(revisionId)}`;
@@ -131,7 +135,7 @@ export const schemaRevisions: readonly PubsubCase[] = [
     make(`A revision of type ${type} ${what}`, COMMIT_SCHEMA, incompatible(type, before, after)),
   ),
   make(
-    'A revision must go with every one before, not with the latest alone',
+    'A revision must be compatible with every earlier revision, not only the latest',
     COMMIT_SCHEMA,
     async (world) => {
       await createSchema(world, 'PROTOCOL_BUFFER', proto('optional string a = 1; optional string b = 2;'));

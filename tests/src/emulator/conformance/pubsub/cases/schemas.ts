@@ -1,4 +1,4 @@
-/** The methods of SchemaService about schemas, and what fits a schema. */
+/** The schema methods of SchemaService, and message validation. */
 import { accepted, of, refused, type PubsubCase, same } from '../expect.ts';
 import {
   AVRO,
@@ -22,7 +22,7 @@ const listed = async (world: PubsubWorld, view: string, pageSize = 0, pageToken 
 };
 
 export const schemas: readonly PubsubCase[] = [
-  make('A project without schemas lists none', SCHEMA_PROTO, async (world) => {
+  make('ListSchemas returns an empty list for a project without schemas', SCHEMA_PROTO, async (world) => {
     same((await listed(world, 'BASIC')).schemas, []);
   }),
   ...(
@@ -42,7 +42,7 @@ export const schemas: readonly PubsubCase[] = [
       },
     ),
   ),
-  make('CreateSchema of a schema that exists is ALREADY_EXISTS', CODES, async (world) => {
+  make('CreateSchema of an existing schema returns ALREADY_EXISTS', CODES, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     await refused(createSchema(world, 'AVRO', AVRO), 'ALREADY_EXISTS', 'the second creation');
   }),
@@ -73,28 +73,28 @@ export const schemas: readonly PubsubCase[] = [
       await refused(world.call('GetSchema', { name: schemaName(world) }), 'NOT_FOUND', 'GetSchema');
     }),
   ),
-  make('A definition above 300 KB is INVALID_ARGUMENT', SCHEMAS, async (world) => {
+  make('A definition above 300 KB returns INVALID_ARGUMENT', SCHEMAS, async (world) => {
     const long = JSON.stringify({ ...(JSON.parse(AVRO) as object), doc: 'x'.repeat(400_000) });
     await refused(createSchema(world, 'AVRO', long), 'INVALID_ARGUMENT', 'CreateSchema');
   }),
-  make('ValidateSchema of a schema that is one is OK, and makes none', SCHEMA_PROTO, async (world) => {
+  make('ValidateSchema accepts a valid schema without creating it', SCHEMA_PROTO, async (world) => {
     const schema = { type: 'AVRO', definition: AVRO };
     await accepted(world.call('ValidateSchema', { parent: `projects/${world.project}`, schema }), 'it');
     same((await listed(world, 'BASIC')).schemas, []);
   }),
-  make('GetSchema has the definition, and not in the view BASIC', SCHEMA_PROTO, async (world) => {
+  make('GetSchema returns the definition, except in the BASIC view', SCHEMA_PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     const name = schemaName(world);
     same((await world.call('GetSchema', { name }))['definition'], AVRO);
     same((await world.call('GetSchema', { name, view: 'BASIC' }))['definition'], '');
   }),
-  make('ListSchemas has definitions in the view FULL alone', SCHEMA_PROTO, async (world) => {
+  make('ListSchemas returns definitions only in the FULL view', SCHEMA_PROTO, async (world) => {
     await createSchema(world, 'AVRO', AVRO);
     const definitionIn = async (view: string) => (await listed(world, view)).schemas[0]?.['definition'];
     same(await definitionIn('FULL'), AVRO);
     same(await definitionIn('SCHEMA_VIEW_UNSPECIFIED'), '', 'without a view');
   }),
-  make('ListSchemas comes in pages', SCHEMA_PROTO, async (world) => {
+  make('ListSchemas supports pagination', SCHEMA_PROTO, async (world) => {
     const ids = ['aaa', 'bbb', 'ccc'];
     for (const id of ids) await createSchema(world, 'AVRO', AVRO, id);
     const first = await listed(world, 'BASIC', 2);
@@ -151,7 +151,7 @@ export const schemas: readonly PubsubCase[] = [
       refused(validate(world, schema, encoding, message), 'INVALID_ARGUMENT', 'ValidateMessage'),
     ),
   ),
-  judged('ValidateMessage without an encoding is INVALID_ARGUMENT', SCHEMA_PROTO, (world) =>
+  judged('ValidateMessage without an encoding returns INVALID_ARGUMENT', SCHEMA_PROTO, (world) =>
     refused(
       world.call('ValidateMessage', {
         parent: `projects/${world.project}`,
@@ -162,7 +162,7 @@ export const schemas: readonly PubsubCase[] = [
       'ValidateMessage',
     ),
   ),
-  judged('ValidateMessage by the name of a missing schema is NOT_FOUND', SCHEMA_PROTO, (world) =>
+  judged('ValidateMessage with the name of a missing schema returns NOT_FOUND', SCHEMA_PROTO, (world) =>
     refused(
       world.call('ValidateMessage', {
         parent: `projects/${world.project}`,

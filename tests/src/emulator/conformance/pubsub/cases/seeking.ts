@@ -25,7 +25,7 @@ const capture = (world: PubsubWorld, fields: Fields = {}) =>
     ...fields,
   });
 
-/** Acknowledges `count` messages; their texts in order of the alphabet. */
+/** Acknowledges `count` messages and returns their texts in alphabetical order. */
 async function drain(world: PubsubWorld, count: number): Promise<string> {
   const got = await world.receive(SUB, count);
   if (got.length > 0) await world.ack(SUB, ...got);
@@ -36,7 +36,7 @@ const empty = async (world: PubsubWorld, when: string): Promise<void> => {
 };
 
 export const seeking: readonly PubsubCase[] = [
-  seek('To the past it replays what was acknowledged and is retained', REPLAY, async (world) => {
+  seek('Seeking to the past replays retained acknowledged messages', REPLAY, async (world) => {
     await world.create('orders', SUB, RETAIN);
     const start = world.now();
     await world.publish('orders', 'a', 'b');
@@ -44,7 +44,7 @@ export const seeking: readonly PubsubCase[] = [
     await toTime(world, start - 1_000);
     same(await drain(world, 2), 'a,b');
   }),
-  seek('Messages published before the time count as acknowledged', REPLAY, async (world) => {
+  seek('Messages published before the seek time count as acknowledged', REPLAY, async (world) => {
     await world.create('orders', SUB, RETAIN);
     await world.publish('orders', 'a');
     await world.pass(1_500);
@@ -56,7 +56,7 @@ export const seeking: readonly PubsubCase[] = [
     same(await drain(world, 1), 'b');
     await empty(world, 'from before the time');
   }),
-  seek('To the future it purges', REPLAY, async (world) => {
+  seek('Seeking to the future purges the backlog', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a', 'b');
     await toTime(world, world.now() + HOUR_MS);
@@ -70,15 +70,19 @@ export const seeking: readonly PubsubCase[] = [
     await world.publish('orders', 'b');
     same(await drain(world, 1), 'b');
   }),
-  seek('Without retain_acked_messages nothing that was acknowledged comes again', REPLAY, async (world) => {
-    await world.create('orders', SUB);
-    const start = world.now();
-    await world.publish('orders', 'a');
-    await drain(world, 1);
-    await toTime(world, start - 1_000);
-    await empty(world, 'though they were not retained');
-  }),
-  seek('A retention of the topic serves for replay as well', REPLAY, async (world) => {
+  seek(
+    'Without retain_acked_messages, a seek does not replay acknowledged messages',
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB);
+      const start = world.now();
+      await world.publish('orders', 'a');
+      await drain(world, 1);
+      await toTime(world, start - 1_000);
+      await empty(world, 'though they were not retained');
+    },
+  ),
+  seek('A seek can replay messages that the topic retains', REPLAY, async (world) => {
     await world.call('CreateTopic', {
       name: world.topic('orders'),
       messageRetentionDuration: { seconds: '3600' },
@@ -90,17 +94,21 @@ export const seeking: readonly PubsubCase[] = [
     await toTime(world, start - 1_000);
     same(await drain(world, 1), 'a');
   }),
-  seek('A new subscription replays what its topic retained before it was there', REPLAY, async (world) => {
-    await world.call('CreateTopic', {
-      name: world.topic('orders'),
-      messageRetentionDuration: { seconds: '3600' },
-    });
-    const start = world.now();
-    await world.publish('orders', 'a');
-    await world.create('orders', SUB);
-    await toTime(world, start - 1_000);
-    same(await drain(world, 1), 'a');
-  }),
+  seek(
+    'A new subscription can replay messages that its topic retained before its creation',
+    REPLAY,
+    async (world) => {
+      await world.call('CreateTopic', {
+        name: world.topic('orders'),
+        messageRetentionDuration: { seconds: '3600' },
+      });
+      const start = world.now();
+      await world.publish('orders', 'a');
+      await world.create('orders', SUB);
+      await toTime(world, start - 1_000);
+      same(await drain(world, 1), 'a');
+    },
+  ),
   seek('The real client seeks to a time', REPLAY, async (world) => {
     await world.create('orders', SUB, RETAIN);
     await world.publish('orders', 'a');
@@ -108,32 +116,36 @@ export const seeking: readonly PubsubCase[] = [
     await world.pubsub.subscription(SUB).seek(new Date(world.now() - 60_000));
     same(await drain(world, 1), 'a');
   }),
-  seek('Without time and snapshot it is INVALID_ARGUMENT', PROTO, async (world) => {
+  seek('Seek without a time or snapshot returns INVALID_ARGUMENT', PROTO, async (world) => {
     await world.create('orders', SUB);
     await refused(world.call('Seek', { subscription: world.subscription(SUB) }), 'INVALID_ARGUMENT', 'it');
   }),
-  seek('Of a subscription that does not exist it is NOT_FOUND', ERROR_CODES, (world) =>
+  seek('Seek of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(toTime(world, world.now()), 'NOT_FOUND', 'Seek'),
   ),
-  seek('To a snapshot that does not exist it is NOT_FOUND', ERROR_CODES, async (world) => {
+  seek('Seek to a missing snapshot returns NOT_FOUND', ERROR_CODES, async (world) => {
     await world.create('orders', SUB);
     await refused(toSnapshot(world), 'NOT_FOUND', 'Seek');
   }),
-  seek('To a snapshot of another topic it is FAILED_PRECONDITION', PROTO, async (world) => {
+  seek("Seek to another topic's snapshot returns FAILED_PRECONDITION", PROTO, async (world) => {
     await world.create('other', 'other-sub');
     await capture(world, { subscription: world.subscription('other-sub') });
     await world.create('orders', SUB);
     await refused(toSnapshot(world), 'FAILED_PRECONDITION', 'Seek');
   }),
-  seek('To a snapshot it brings back what was unacknowledged when it was made', REPLAY, async (world) => {
-    await world.create('orders', SUB);
-    await world.publish('orders', 'a', 'b');
-    await capture(world);
-    same(await drain(world, 2), 'a,b');
-    await toSnapshot(world);
-    same(await drain(world, 2), 'a,b');
-  }),
-  seek('To a snapshot it brings back what was published since', REPLAY, async (world) => {
+  seek(
+    'Seeking to a snapshot replays the messages that were unacknowledged at its creation',
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB);
+      await world.publish('orders', 'a', 'b');
+      await capture(world);
+      same(await drain(world, 2), 'a,b');
+      await toSnapshot(world);
+      same(await drain(world, 2), 'a,b');
+    },
+  ),
+  seek('Seeking to a snapshot replays the messages published after its creation', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await capture(world);
     await world.publish('orders', 'c');
@@ -141,16 +153,20 @@ export const seeking: readonly PubsubCase[] = [
     await toSnapshot(world);
     same(await drain(world, 1), 'c');
   }),
-  seek('To a snapshot it leaves out what was acknowledged when it was made', REPLAY, async (world) => {
-    await world.create('orders', SUB, RETAIN);
-    await world.publish('orders', 'a');
-    await drain(world, 1);
-    await world.publish('orders', 'b');
-    await capture(world);
-    await toSnapshot(world);
-    same(await drain(world, 1), 'b');
-    await empty(world, 'that were acknowledged before');
-  }),
+  seek(
+    'Seeking to a snapshot skips the messages that were acknowledged before its creation',
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB, RETAIN);
+      await world.publish('orders', 'a');
+      await drain(world, 1);
+      await world.publish('orders', 'b');
+      await capture(world);
+      await toSnapshot(world);
+      same(await drain(world, 1), 'b');
+      await empty(world, 'that were acknowledged before');
+    },
+  ),
   seek('Another subscription of the topic may seek to the snapshot', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await world.create('orders', 'second-sub');

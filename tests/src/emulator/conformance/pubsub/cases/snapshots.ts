@@ -1,4 +1,4 @@
-/** Snapshots: their life, and the methods that manage them. */
+/** Snapshot lifetimes, and the methods that manage snapshots. */
 import assert from 'node:assert/strict';
 import { of, refused, same, type PubsubCase } from '../expect.ts';
 import { ERROR_CODES, PROTO } from '../sources.ts';
@@ -20,7 +20,7 @@ const capture = (world: PubsubWorld, fields: Fields = {}) =>
   });
 
 export const snapshots: readonly PubsubCase[] = [
-  snap('CreateSnapshot names the topic and expires after 7 days', PROTO, async (world) => {
+  snap('CreateSnapshot returns the topic and an expiry time in 7 days', PROTO, async (world) => {
     await world.create('orders', SUB);
     const { name, topic, expireTime } = await capture(world);
     same([name, topic], [world.snapshot(SNAP), world.topic('orders')]);
@@ -28,7 +28,7 @@ export const snapshots: readonly PubsubCase[] = [
     assert.ok(Math.abs(left - 7 * DAY_MS) < 60_000, `it expires in ${left / HOUR_MS} hours`);
   }),
   snap(
-    'A snapshot lives as much shorter as its oldest message is old',
+    "A snapshot's lifetime is reduced by the age of its oldest message",
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -41,7 +41,7 @@ export const snapshots: readonly PubsubCase[] = [
     'waits three days',
   ),
   snap(
-    'One that would expire in less than 1 hour is FAILED_PRECONDITION',
+    'CreateSnapshot returns FAILED_PRECONDITION if the snapshot would expire within an hour',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -52,7 +52,7 @@ export const snapshots: readonly PubsubCase[] = [
     'waits seven days',
   ),
   snap(
-    'An expired snapshot is gone',
+    'GetSnapshot of an expired snapshot returns NOT_FOUND',
     PROTO,
     async (world) => {
       await world.create('orders', SUB);
@@ -66,12 +66,12 @@ export const snapshots: readonly PubsubCase[] = [
     },
     'waits seven days',
   ),
-  snap('CreateSnapshot of one that exists is ALREADY_EXISTS', PROTO, async (world) => {
+  snap('CreateSnapshot of an existing snapshot returns ALREADY_EXISTS', PROTO, async (world) => {
     await world.create('orders', SUB);
     await capture(world);
     await refused(capture(world), 'ALREADY_EXISTS', 'the second creation');
   }),
-  snap('CreateSnapshot of a subscription that does not exist is NOT_FOUND', PROTO, (world) =>
+  snap('CreateSnapshot of a missing subscription returns NOT_FOUND', PROTO, (world) =>
     refused(capture(world), 'NOT_FOUND', 'CreateSnapshot'),
   ),
   ...['GetSnapshot', 'DeleteSnapshot'].map((method) =>
@@ -79,17 +79,17 @@ export const snapshots: readonly PubsubCase[] = [
       refused(world.call(method, { snapshot: world.snapshot('missing') }), 'NOT_FOUND', method),
     ),
   ),
-  snap('A deleted snapshot is gone', PROTO, async (world) => {
+  snap('Seek to a deleted snapshot returns NOT_FOUND', PROTO, async (world) => {
     await world.create('orders', SUB);
     await capture(world);
     await world.call('DeleteSnapshot', { snapshot: world.snapshot(SNAP) });
     await refused(toSnapshot(world), 'NOT_FOUND', 'Seek');
   }),
-  snap('UpdateSnapshot of one that does not exist is NOT_FOUND', ERROR_CODES, (world) => {
+  snap('UpdateSnapshot of a missing snapshot returns NOT_FOUND', ERROR_CODES, (world) => {
     const request = { snapshot: { name: world.snapshot('missing') }, updateMask: { paths: ['labels'] } };
     return refused(world.call('UpdateSnapshot', request), 'NOT_FOUND', 'UpdateSnapshot');
   }),
-  snap('UpdateSnapshot of the topic is INVALID_ARGUMENT', PROTO, async (world) => {
+  snap('UpdateSnapshot of the topic field returns INVALID_ARGUMENT', PROTO, async (world) => {
     await world.create('orders', SUB);
     await capture(world);
     const request = {
@@ -98,7 +98,7 @@ export const snapshots: readonly PubsubCase[] = [
     };
     await refused(world.call('UpdateSnapshot', request), 'INVALID_ARGUMENT', 'the mask topic');
   }),
-  snap('UpdateSnapshot without a mask is INVALID_ARGUMENT', PROTO, async (world) => {
+  snap('UpdateSnapshot without a mask returns INVALID_ARGUMENT', PROTO, async (world) => {
     await world.create('orders', SUB);
     await capture(world);
     const snapshot = { name: world.snapshot(SNAP) };
