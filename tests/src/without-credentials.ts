@@ -1,6 +1,6 @@
 /**
- * A process without application default credentials that calls one of the adapters, reports the result, and ends by
- * itself a moment later: by then an unhandled rejection would have ended it. Started by credentials.test.ts.
+ * A process without application default credentials that calls one adapter and reports the result. It then waits
+ * briefly before it exits, so that an unhandled rejection would crash it. credentials.test.ts starts it.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Firestore } from '@google-cloud/firestore';
@@ -17,8 +17,8 @@ import { receive, subscriptionWindows } from '#shared/receive/pubsub.ts';
 import { firestoreLedger } from '#shared/schedules/firestore/index.ts';
 
 const projectId = 'test-project';
-// Nothing listens there, and no test traffic leaves the machine; for a server that is no emulator the client needs
-// credentials.
+// Nothing listens at this address, so no traffic leaves the machine. The clients require credentials because it is not
+// marked as an emulator.
 const NOWHERE = { host: '127.0.0.1', port: 9 };
 const firestore = new Firestore({ projectId, host: `${NOWHERE.host}:${NOWHERE.port}` });
 const pubsub = new PubSub({ projectId, apiEndpoint: `${NOWHERE.host}:${NOWHERE.port}`, emulatorMode: false });

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { firestoreLocks, reread, versionOf } from '#shared/sagas/firestore/locks.ts';
 import { onLocalStack, type OpenedFirestore } from '../servers/firestore-servers.ts';
 
-suite('countermeasures on Firestore', () => {
+suite('saga locks and rereads on Firestore', () => {
   let opened: OpenedFirestore;
   before(async () => {
     opened = await onLocalStack('enforce');
@@ -20,7 +20,7 @@ suite('countermeasures on Firestore', () => {
   const mine = { saga: 'order', id: '17' };
   const other = { saga: 'order', id: '18' };
 
-  test('a lock is taken once, is kept out of by others, and is released by its own saga alone', async () => {
+  test('a lock excludes other sagas, and only the saga that holds it can release it', async () => {
     const { locks, ref } = await account();
     const seen: string[] = [];
     const within = async (saga: typeof mine, what: 'take' | 'release' | 'look'): Promise<void> => {
@@ -47,7 +47,7 @@ suite('countermeasures on Firestore', () => {
     assert.deepEqual(await locks.heldBy('order', '17'), []);
   });
 
-  test('a lock that is another saga’s, or of a document that is not there, cannot be taken', async () => {
+  test('take fails with LOCK_TAKEN if another saga holds the lock or the document is missing', async () => {
     const { locks, ref } = await account();
     await ref.update({ lockedBy: 'order/18' });
     for (const id of ['a', 'none']) {
@@ -58,7 +58,7 @@ suite('countermeasures on Firestore', () => {
     }
   });
 
-  test('of two sagas at once one has the lock', async () => {
+  test('only one of two concurrent sagas gets the lock', async () => {
     const { locks } = await account();
     const take = (saga: typeof mine): Promise<string> =>
       opened.firestore.runTransaction(async (transaction) => {
@@ -69,10 +69,10 @@ suite('countermeasures on Firestore', () => {
     assert.deepEqual((await Promise.all([take(mine), take(other)])).toSorted(), ['free', 'taken']);
   });
 
-  test('a value that was changed since it was seen is found to be another', async () => {
+  test('reread returns undefined if the document has changed since its version was read', async () => {
     const { ref } = await account();
     const seen = versionOf(await ref.get());
-    // A snapshot holds its client, which no text of a failure should be made of.
+    // Returns a plain value, because a snapshot would put the whole client into an assertion message.
     const look = async (): Promise<unknown> => {
       const found = await opened.firestore.runTransaction((tx) => reread(tx, ref, seen));
       return found === undefined ? 'another' : found.get('free');

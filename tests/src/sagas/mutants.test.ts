@@ -1,5 +1,5 @@
 /**
- * Each mutant breaks the promise that it is known to break, in the same programs in which sagas as they are break none
+ * Each mutant must break its expected invariant in the same random programs that the real implementation passes
  * (programs.test.ts).
  */
 import assert from 'node:assert/strict';
@@ -7,14 +7,15 @@ import { test } from 'node:test';
 import { forgetful, mutants } from './mutants.ts';
 import { firstBroken, PROGRAMS } from './proof.ts';
 
-// The stack traces of planted faults took a sixth of the time.
+// Stack traces of injected faults would take a sixth of the time.
 Error.stackTraceLimit = 0;
-// Before the first test: from then on node:test follows every promise, which takes longer than the programs.
+// The search runs before the first test. After that, node:test tracks every promise, which takes longer than the
+// programs.
 const found = [];
 for (const mutant of [...mutants, forgetful]) found.push({ ...mutant, program: await firstBroken(mutant) });
 
 for (const { name, breaks, program } of found) {
-  test(`the mutant is caught: ${name} breaks "${breaks}"`, (t) => {
+  test(`programs detect the mutant "${name}", which breaks "${breaks}"`, (t) => {
     assert.ok(program !== undefined, `not in ${PROGRAMS.numRuns} programs`);
     t.diagnostic(`by program ${program}`);
   });

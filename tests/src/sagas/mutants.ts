@@ -1,6 +1,6 @@
 /**
- * Sagas, each with one rule removed, to test the random programs. None is for use. The name begins with
- * the rule of tests/RULES.md that it breaks.
+ * Saga mutants that each remove one rule, to check that the random programs detect it. Each name starts with the rule
+ * in tests/RULES.md that it breaks.
  */
 import { codeOf } from '#shared/core/errors.ts';
 import { ack } from '#shared/core/outcome.ts';
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
         ...store,
         async readIn(transaction, ref) {
           const { instance, nowMs } = await store.readIn(transaction, ref);
-          // As if each step had been sent when the transaction of its sending read the instance.
+          // Treats each step as sent at the transaction's read instead of at its commit.
           const sentAt = new Map(instance?.history.map(({ atMs }) => [atMs, atMs]));
           const latest = Math.max(0, ...sentAt.keys());
           return {
@@ -207,7 +207,7 @@ export const mutants: readonly Mutant[] = [
           records.change(ref, (found) => {
             const decision = rule(found);
             if (decision.record?.state === 'started') return { answer: decision.answer };
-            // The call is over, and its record is to take the place of the one that was not made.
+            // The call has finished but has no `started` record, so supply one for the rule to replace.
             const isMissed = found === undefined && (decision.answer as unknown) === false;
             return isMissed ? rule({ ref, state: 'started', reply: '' }) : decision;
           }),
@@ -255,7 +255,10 @@ export const mutants: readonly Mutant[] = [
   },
 ];
 
-/** In programs in which the record of a step that is done is lost: those are promised to end parked, and not wrong. */
+/**
+ * A mutant for programs that lose the record of a completed step. Those sagas must park instead of ending with a wrong
+ * result.
+ */
 export const forgetful: Mutant = {
   name: 'S18: a missing record is called undone although the step is known to be done',
   breaks: 'all or nothing',

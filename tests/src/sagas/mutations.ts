@@ -1,4 +1,4 @@
-/** Ways to remove a rule: what an event finds, what it says, what follows from it, and what is kept. */
+/** Helpers that build saga mutants by altering the stored instance, the event, the decision or the step records. */
 import type { Decision, decide, SagaEvent } from '#shared/sagas/decide.ts';
 import type { SagaDefinition } from '#shared/sagas/definition.ts';
 import type { Instance, StepState } from '#shared/sagas/instance.ts';
@@ -7,14 +7,14 @@ import type { Way } from './play.ts';
 
 type Rules = typeof decide;
 
-/** What an event finds, changed. */
+/** Alters the instance that an event is applied to. */
 export const finding =
   (change: (found: Instance, event: SagaEvent, definition: SagaDefinition, nowMs: number) => Instance) =>
   (rules: Rules): Rules =>
   (definition, found, event, nowMs) =>
     rules(definition, found && change(found, event, definition, nowMs), event, nowMs);
 
-/** The same for one event alone: what is stored keeps its plan, and every step can be undone. */
+/** Alters the instance's plan for one event only. The stored plan is unchanged, and every step gets an undo. */
 export const planning =
   (change: Parameters<typeof finding>[0]) =>
   (rules: Rules): Rules =>
@@ -29,7 +29,7 @@ export const planning =
     return { ...decision, instance: { ...instance, plan: found?.plan ?? instance.plan } };
   };
 
-/** An event, changed or replaced. */
+/** Alters or replaces the event. */
 export const hearing =
   (change: (event: SagaEvent, found: Instance) => SagaEvent) =>
   (rules: Rules): Rules =>
@@ -49,7 +49,7 @@ export const mapPlan = (
   change: (step: Instance['plan'][number]) => Instance['plan'][number],
 ): Instance => ({ ...found, plan: found.plan.map(change) });
 
-/** The decision, and what would follow if its command to this step were answered at once. */
+/** Extends a decision with simulated immediate replies to the commands that `chosen` selects. */
 export const answering =
   (chosen: (decision: Decision) => SagaEvent | undefined) =>
   (rules: Rules): Rules =>

@@ -1,6 +1,6 @@
 /**
- * The participants of a program: effects that are counted where they are committed, in the store or at a service that is
- * idempotent by key, and refusals as drawn.
+ * The participants of a random saga program. Their effects are counted when they commit, in the store or in a service
+ * that is idempotent by key. The program determines their refusals.
  */
 import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
 import type { OutsideStep } from '#shared/sagas/outside-participant.ts';
@@ -8,14 +8,14 @@ import { done, type ParticipantStep, refused, undone } from '#shared/sagas/parti
 import type { Process } from '#shared/testing/engine/process.ts';
 import type { StepProgram } from './program.ts';
 
-/** What has happened for certain, in the order of commits. */
+/** A committed effect. The log lists effects in commit order. */
 export type Effect = Readonly<{ id: string; step: string; what: 'do' | 'undo' }>;
 
 export type Effects = Readonly<{
   log: Effect[];
-  /** Whether this run of a step refuses, by how often it was asked. */
+  /** Returns true for the first `limit` calls of this step and action. */
   refuses(id: string, step: string, what: 'do' | 'undo', limit: number): boolean;
-  /** Answers of the service, by key. */
+  /** The service's responses, by idempotency key. */
   answers: Map<string, 'done' | 'refused' | 'undone'>;
 }>;
 
@@ -33,7 +33,7 @@ export function newEffects(): Effects {
   };
 }
 
-/** A retriable step or an undo accepts in the end. */
+/** The number of times that a step refuses. A retriable step always accepts eventually. */
 const refusalsOf = ({ refuses }: StepProgram, isRetriable: boolean): number => {
   if (refuses === 'never') return 0;
   return refuses === 'once' || isRetriable ? 1 : Infinity;
@@ -49,7 +49,7 @@ export function inStore(
   const write = async (transaction: MemoryTransaction, effect: Effect): Promise<void> => {
     const key = `effect/${effect.step}/${effect.id}`;
     const before = (await transaction.get(key)) as readonly string[] | undefined;
-    // Counted by the commit, so that a run whose commit is refused counts for nothing.
+    // The effect is logged at commit time, so a run whose commit fails is not counted.
     transaction.set(key, () => {
       log.push(effect);
       return [...(before ?? []), effect.what];
@@ -68,7 +68,7 @@ export function inStore(
   };
 }
 
-/** The service remembers its answer to a key, and has its effect once. */
+/** A step that calls an external service. The service stores its response for each key and applies the effect once. */
 export function atService(
   effects: Effects,
   name: string,
@@ -83,7 +83,7 @@ export function atService(
         const known = answers.get(key);
         if (known !== undefined) return known;
         if (effects.refuses(id, name, 'do', refusalsOf(program, isRetriable))) {
-          // What must succeed in the end is not refused for good.
+          // A retriable step must succeed eventually, so its refusal is not stored.
           if (!isRetriable) answers.set(key, 'refused');
           return 'refused';
         }

@@ -1,8 +1,9 @@
 /**
- * Plays one program of sagas on virtual time, and says what went wrong. Two processes, each with the orchestrator and all
- * participants, work over one store; the second one knows version 1 alone. Requests fail, messages come late, twice, in
- * any order or never, and processes pause or die at any await. After a while nothing fails any more, and then everything
- * must come to an end.
+ * Runs one random saga program in virtual time, and returns the violated invariants.
+ *
+ * Two processes share one store, and each runs the orchestrator and all participants. The second process has only
+ * version 1. Requests can fail, and messages can be late, duplicated, reordered or lost. A process can pause or crash
+ * at any await. The faults eventually stop, and every saga must then end.
  */
 import { sleep } from '#shared/core/clock.ts';
 import { documentInbox } from '#shared/dedup/inbox/documents.ts';
@@ -42,24 +43,24 @@ import { behaviourOf, definitionOf, type Fate, type SagaSchedule } from './progr
 import { type Violation, violationsOf } from './promises.ts';
 import { watchedStore } from './watched-store.ts';
 
-/** What a mutant changes. */
+/** The behavior that a mutant replaces. */
 export type Way = Readonly<{
   rules?: (rules: typeof decide) => typeof decide;
   store?: (store: SagaStore<MemoryTransaction>) => SagaStore<MemoryTransaction>;
   records?: (records: StepRecords<MemoryTransaction>) => StepRecords<MemoryTransaction>;
-  /** Of each message that is published; undefined: it is lost. */
+  /** Alters each published message. Return undefined to drop it. */
   posted?: (message: OutgoingMessage) => OutgoingMessage | undefined;
-  /** Of the orchestrator, inside of the inbox. */
+  /** Wraps the orchestrator's handler inside the inbox. */
   handler?: (
     handler: InboxHandler<MemoryTransaction>,
     publisher: Publisher,
   ) => InboxHandler<MemoryTransaction>;
-  /** Which versions the second process knows, and which definition it takes for version 2. */
+  /** Returns the saga definitions that the second process has. */
   secondKnows?: (one: SagaDefinition, two: SagaDefinition) => readonly SagaDefinition[];
   answers?: (outcome: Outcome) => Outcome;
-  /** Ticks are lost as with a sweep, and none comes. */
+  /** Disables the sweep, while ticks can still be lost. */
   hasNoSweep?: true;
-  /** The record of a step that is done is lost. */
+  /** Deletes the record of a completed step. */
   forgets?: true;
 }>;
 
@@ -77,11 +78,11 @@ const BACK_OFF_MS = 10_000;
 const TIMEOUT_MS = 5_000;
 const FAULTS_END_MS = 600_000;
 const MINUTE_MS = 60_000;
-/** Without a fault, after the last one: waits double up to ten minutes, and one step comes after the other. */
+/** The time limit for all sagas to end. It is long because waits double up to ten minutes and steps run in sequence. */
 const END_MS = 8 * 60 * MINUTE_MS;
-/** In which nothing may change any more. */
+/** How long the run continues after all sagas have ended, to detect late changes. */
 const QUIET_MS = 10 * MINUTE_MS;
-/** After the last fault: none is needed more often. */
+/** The delivery attempts per message, which are enough to outlast the faults. */
 const ATTEMPTS = 60;
 
 export async function playSagas(
@@ -106,7 +107,7 @@ export async function playSagas(
   const stepRecords = memoryStepRecords(memory);
   const watched = watchedStore(instances, broken);
 
-  /** Deliveries that are in flight, for the end to wait for. */
+  /** The number of deliveries in flight. */
   let inFlight = 0;
   const post = (message: OutgoingMessage): void => {
     const kept = way.posted === undefined ? message : way.posted(message);
@@ -245,7 +246,7 @@ export async function playSagas(
   let overMs = Infinity;
   while (clock.monotonic() < Math.min(END_MS, overMs + QUIET_MS)) {
     await clock.advance(MINUTE_MS);
-    // A network that is down for it is down for the next one no longer.
+    // Errors are ignored, because the next pass retries.
     await clock.until(rows.sweep({ signal }).catch(() => undefined));
     if (isSwept && way.hasNoSweep !== true)
       await clock.until(sweep(contextFor(clock, { consumer: CONSUMER })).catch(() => undefined));
@@ -260,7 +261,10 @@ export async function playSagas(
   }
   return broken;
 
-  /** One record for each saga: of a step whose first attempt is known to be done, so that no command of it is on its way. */
+  /**
+   * Deletes one step record per saga. It picks a step that completed on its first attempt, so that none of its commands
+   * is still in flight.
+   */
   function forget(): void {
     const forgotten = new Set<string>();
     const look = (): void => {

@@ -1,4 +1,4 @@
-/** The ground of saga tests in a real Postgres, whose sagas have a time that a test moves. */
+/** The saga test fixture on a real Postgres, with a clock that tests can advance. */
 import { systemClock } from '#shared/core/clock.ts';
 import type { PostgresTransaction } from '#shared/dedup/postgres-inbox/index.ts';
 import {
@@ -15,7 +15,7 @@ import type { RunningPostgres } from '../servers/postgres-server.ts';
 
 export type PostgresGround = Ground<PostgresTransaction> & Readonly<{ own: OpenInbox; store: PostgresSagas }>;
 
-/** What the stores ask the time of. */
+/** Redefines the SQL function from which the saga stores read the time. */
 const clockAhead = (
   milliseconds: number,
 ): string => `create or replace function sagas.saga_now_ms() returns bigint
@@ -23,7 +23,7 @@ const clockAhead = (
     select floor(extract(epoch from clock_timestamp()) * 1000)::bigint + ${Math.floor(milliseconds)}
   $$`;
 
-/** A call is waited for: on a busy machine an answer is late although the server is there. */
+/** The call timeout is long, because responses can be late on a busy machine. */
 const PATIENT = { projectId: 'shop', callTimeout: '60s' } as const;
 
 export async function postgresGround(

@@ -1,4 +1,4 @@
-/** Contracts and rules of sagas in each real Postgres that the machine has, and the contracts through PgBouncer. */
+/** Runs the saga contracts and rules on each installed Postgres version, and the contracts through PgBouncer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { choreographyContract } from '#shared/contracts/sagas/choreography.ts';
@@ -15,7 +15,7 @@ import { type PostgresGround, postgresGround } from './postgres-ground.ts';
 const binaries = postgresBinaries();
 if (binaries.length === 0) test('sagas in Postgres', { skip: 'no postgres on this machine' }, () => {});
 
-/** One server for the suites of a name, which run one after the other. */
+/** Shares one server among consecutive suites, and closes it after the last suite. */
 function sharing(suites: number, open: () => Promise<PostgresGround>): () => Promise<PostgresGround> {
   let left = suites;
   let opened: Promise<PostgresGround> | undefined;
@@ -55,7 +55,7 @@ function contracts(name: string, open: () => Promise<PostgresGround>): void {
 }
 
 function unusualValues(name: string, open: () => Promise<PostgresGround>): void {
-  test(`unusual values in ${name}`, async (t) => {
+  test(`saga stores with unusual values in ${name}`, async (t) => {
     const { inbox, store, records, traces, close } = await open();
     t.after(close);
 
@@ -69,7 +69,7 @@ function unusualValues(name: string, open: () => Promise<PostgresGround>): void 
       });
     });
 
-    await t.test('step records and traces are stored despite U+0000', async () => {
+    await t.test('step records and traces that contain U+0000 are stored', async () => {
       const ref = { consumer: 'credit', saga: 's\0', id: 'a\0', step: 'b\0' };
       const record = aRecord({ ref, state: 'refused', code: 'NO\0' });
       await inTransaction(inbox, async (tx) => {
@@ -131,7 +131,7 @@ if (first === undefined || program === undefined) {
 }
 
 if (first !== undefined) {
-  test('what has expired is deleted: ended instances and records, and nothing that is open', async (t) => {
+  test('cleanup deletes expired ended instances and step records, but no open instance', async (t) => {
     const server = await startPostgres(first);
     const ground = await postgresGround(server.config, () => server.close());
     t.after(ground.close);
@@ -152,7 +152,7 @@ if (first !== undefined) {
     assert.deepEqual((await store.read(open.ref)).instance, open);
   });
 
-  test('a store without its tables says so, and touches nothing', async (t) => {
+  test('an unmigrated saga store fails with STORE_NOT_MIGRATED', async (t) => {
     const server = await startPostgres(first);
     const ground = await postgresGround(server.config, () => server.close());
     t.after(ground.close);

@@ -1,6 +1,6 @@
 /**
- * Random programs of sagas: what their steps are and do, when they start, and what goes wrong with processes, requests and
- * messages. Replayable from fast-check's seed.
+ * Random saga programs: the steps and their behavior, the start times, and the faults in processes, requests and
+ * messages. A fast-check seed reproduces a program.
  */
 import fc from 'fast-check';
 import { drawnFaults } from '../engine/arbitraries.ts';
@@ -12,7 +12,7 @@ export type StepProgram = Readonly<{
   /** `once` refuses its first run, and would accept a second one. */
   refuses: 'never' | 'once' | 'always';
   undoRefusals: number;
-  /** Its effect is a call to a service that is idempotent by key. */
+  /** Whether the step's effect is a call to an external service that is idempotent by key. */
   isOutside: boolean;
   isSkipped: boolean;
   replyTimeout: Duration;
@@ -21,19 +21,22 @@ export type StepProgram = Readonly<{
 
 export type SagaProgram = Readonly<{
   startMs: number;
-  /** When copies of the start come, under identities of their own. */
+  /** The delays of duplicate start messages, each with its own dedupId. */
   copies: readonly number[];
-  /** When an operator cancels. */
+  /** The delays after which an operator cancels the saga. */
   cancels: readonly number[];
   version: 1 | 2;
 }>;
 
-/** What becomes of a message that was published. */
+/** The delivery faults of a published message. */
 export type Fate = Readonly<{
   delayMs: number;
-  /** A second delivery of it, so much later. */
+  /** The delay of a duplicate delivery, if there is one. */
   copyMs: number | undefined;
-  /** It is dead-lettered, or lost with its task. Never a start; a tick only where there is a sweep. */
+  /**
+   * Whether the message is dead-lettered or lost with its task. Start messages are never lost, and ticks only if there
+   * is a sweep.
+   */
   isDead: boolean;
 }>;
 
@@ -42,7 +45,7 @@ export type SagaSchedule = Readonly<{
   groups: readonly number[];
   hasPivot: boolean;
   retriables: number;
-  /** The first step is done by the transaction that starts the saga. */
+  /** Whether the transaction that starts the saga also performs the first step. */
   isBegun: boolean;
   deadline: Duration | undefined;
   steps: readonly StepProgram[];
@@ -120,7 +123,9 @@ export const schedulesOf = (sites: number): fc.Arbitrary<SagaSchedule> =>
     }),
   });
 
-/** Nothing fails, comes late or comes twice: where a command is on its way, a lost record is another matter. */
+/**
+ * Removes all faults, delays and duplicates. The guarantee for a lost step record does not cover commands in flight.
+ */
 export const calm = (schedule: SagaSchedule): SagaSchedule => ({
   ...schedule,
   isSwept: true,
@@ -136,7 +141,7 @@ type Data = Readonly<{ id: string; seen: readonly string[] }>;
 export const behaviourOf = ({ steps }: SagaSchedule, name: string): StepProgram =>
   steps[Number(name.slice(1)) % steps.length] as StepProgram;
 
-/** Both versions have the same steps; in the second one the compensable groups stand in another order. */
+/** Both versions have the same steps. Version 2 reverses the order of the compensable groups. */
 export function definitionOf(schedule: SagaSchedule, version: 1 | 2): SagaDefinition {
   const { groups, hasPivot, retriables, isBegun, deadline } = schedule;
   let count = 0;
@@ -162,7 +167,7 @@ export function definitionOf(schedule: SagaSchedule, version: 1 | 2): SagaDefini
 
   const open = defineSaga<Data>('order', { version, ...(deadline !== undefined && { deadline }) });
   const begun = { topic: 'begun', undo: ({ id }: Data) => ({ id }) };
-  // The types know which stage may follow which, and a loop does not.
+  // The builder's types enforce the order of step kinds, which a loop cannot express without casts.
   let made = (isBegun ? open.compensable('begun', begun) : open) as ReturnType<typeof open.compensable<Data>>;
   for (const group of ordered) {
     const [first = ''] = group;

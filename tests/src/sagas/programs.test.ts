@@ -4,7 +4,10 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { deathSites } from './play.ts';
 import { PROGRAMS, proveSagas } from './proof.ts';
 
-/** What `npm run test:deep` asks of every search; here it takes more, and demands deaths at each await. */
+/**
+ * The schedule count that `npm run test:deep` sets. This test then runs more programs and requires crashes at every
+ * await.
+ */
 const DEEP = 3_000;
 const DEEP_PROGRAMS = Number(process.env['TEST_PROGRAMS'] ?? 10_000);
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? PROGRAMS.numRuns);
@@ -12,7 +15,7 @@ const numRuns = SCHEDULES >= DEEP ? Math.max(SCHEDULES, DEEP_PROGRAMS) : SCHEDUL
 /** A failure prints the seed and the program. */
 const seed = Number(process.env['TEST_SEED'] ?? PROGRAMS.seed);
 
-test('whatever fails: each saga is completed or compensated, and no effect is there twice or by half', async (t) => {
+test('under random faults, each saga completes or compensates without duplicate or partial effects', async (t) => {
   const { failure, deaths } = await proveSagas({ seed, numRuns });
   t.diagnostic(`${numRuns} programs`);
   assert.equal(failure, undefined, failure);
@@ -20,7 +23,7 @@ test('whatever fails: each saga is completed or compensated, and no effect is th
   diedEverywhere(t, counts, SCHEDULES >= DEEP);
 });
 
-test('S18: where the record of a done step is lost, no saga ends wrongly', async () => {
+test('S18: no saga ends with a wrong result if the record of a completed step is lost', async () => {
   const { failure } = await proveSagas({ seed, numRuns: Math.ceil(numRuns / 5), forgets: true });
   assert.equal(failure, undefined, failure);
 });

@@ -1,4 +1,6 @@
-/** What must hold at the end of every program, judged by the instances and by the effects that were committed. */
+/**
+ * The invariants at the end of every saga program. They are checked against the instances and the committed effects.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type Instance, isEnded } from '#shared/sagas/instance.ts';
 import type { SagaDefinition } from '#shared/sagas/definition.ts';
@@ -62,7 +64,7 @@ export function* violationsOf({ id, instance, definition, log }: Seen): Generato
   }
 }
 
-/** Forward each group after those in front of it, backward each after those behind it. */
+/** Checks that groups run in plan order and are undone in reverse order. */
 function* disorderIn(id: string, plan: Instance['plan'], own: readonly Effect[]): Generator<Violation> {
   const groupOf = (step: string): number => plan.find(({ name }) => name === step)?.group ?? -1;
   for (const [index, { step, what }] of own.entries()) {

@@ -1,6 +1,4 @@
-/**
- * The promises of sagas over a number of random programs, and how soon a mutant breaks one of them.
- */
+/** Checks the saga invariants over random programs, and finds the first program in which a mutant breaks one. */
 import fc from 'fast-check';
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
 import type { Mutant } from './mutants.ts';
@@ -8,10 +6,10 @@ import { deathSites, playSagas, type Way } from './play.ts';
 import { calm, type SagaSchedule, schedulesOf } from './program.ts';
 import type { Violation } from './promises.ts';
 
-/** What is played: sagas as they are, or sagas whose records are lost. */
+/** The runs to perform. With `forgets`, step records are lost. */
 export type Task = Runs & Readonly<{ forgets?: true }>;
 
-/** The programs of each run of the tests. The seed is fixed, so that a count that is too small is no accident. */
+/** The default programs. The seed is fixed, so that crash counts are reproducible. */
 export const PROGRAMS: Runs = { seed: 20_260_101, numRuns: 300 };
 
 export const proveSagas = (task: Task): Promise<Searched> => searchInThreads(import.meta.url, task);
@@ -24,8 +22,8 @@ await asThread<Task>(({ forgets, ...runs }) => {
 });
 
 /**
- * The number of the first program in which the mutant breaks its promise, among those that the two threads of
- * `proveSagas(PROGRAMS)` play, taken in turn. Without shrinking: it is enough to know the program.
+ * Returns the number of the first program in which the mutant breaks its invariant. It alternates between the programs
+ * of the two threads of `proveSagas(PROGRAMS)`, and does not shrink.
  */
 export async function firstBroken({ breaks, way }: Mutant): Promise<number | undefined> {
   const { seed, numRuns } = PROGRAMS;
@@ -40,7 +38,7 @@ export async function firstBroken({ breaks, way }: Mutant): Promise<number | und
   return undefined;
 }
 
-/** What is promised where a record is lost: a saga that ends is not wrong. It may stay parked for ever. */
+/** If a record is lost, a saga that ends must have the right result. It may also stay parked forever. */
 async function forgetting(schedule: SagaSchedule, way: Way): Promise<readonly Violation[]> {
   const violations = await playSagas(schedule, () => {}, way);
   return violations.filter(({ invariant }) => invariant === 'all or nothing');

@@ -1,10 +1,12 @@
-/** A store of sagas that looks at what is committed. */
+/** A saga store that checks each commit. */
 import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
 import type { Instance } from '#shared/sagas/instance.ts';
 import type { SagaStore } from '#shared/sagas/saga-store.ts';
 import type { Violation } from './promises.ts';
 
-/** Also sees that no command is sent again before the wait of its last sending, counted from the commit of that, is over. */
+/**
+ * Reports a violation if a command is resent before its wait has passed, counted from the commit of its previous send.
+ */
 export function watchedStore(
   store: SagaStore<MemoryTransaction>,
   broken: Violation[],

@@ -1,4 +1,7 @@
-/** Plays a program through debounce, and checks the observed history. Message `Wn` is newer than all with a lower n. */
+/**
+ * Runs a program through debounce and checks the observed history. Message `Wn` is newer than every message with a
+ * lower n.
+ */
 import type { Message } from '#shared/core/message.ts';
 import { arrivalsOf, type Program } from './programs.ts';
 import { runProgram, type Way } from './run-program.ts';
@@ -13,10 +16,10 @@ export type Invariant =
 
 const WAIT_MS = 10_000;
 const MAX_WAIT_MS = 30_000;
-/** Between a due time and its publish lie at most three ledger latencies of 1.5 s each. */
+/** A publish can follow its due time by at most three ledger latencies of 1.5 s each. */
 const SLACK_MS = 4_500;
 
-/** Publish times are a day old, as in a backlog, and cut to two seconds, so that many are equal. */
+/** Makes publish times a day old, as in a backlog, and rounds them down to two seconds so that many are equal. */
 const fromBacklog = (message: Message): Message => ({
   ...message,
   publishTime: new Date(Math.floor(message.publishTime.getTime() / 2_000) * 2_000 - 86_400_000),

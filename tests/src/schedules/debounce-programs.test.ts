@@ -5,7 +5,7 @@ import { debounceViolations } from './debounce-model.ts';
 import { bursts } from './programs.ts';
 import type { Way } from './run-program.ts';
 
-/** `npm run test:deep` takes 3,000. */
+/** `npm run test:deep` runs 3,000 programs. */
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 100);
 
 const search = (way: Way, numRuns: number): Promise<void> =>
@@ -16,5 +16,5 @@ const search = (way: Way, numRuns: number): Promise<void> =>
 
 test('debounce keeps its invariants under failures, duplicates and reordering', () => search({}, RUNS));
 
-test('the same holds for messages that do not fit a task', () =>
+test('debounce keeps its invariants for messages that are too large for a task', () =>
   search({ isLarge: true }, Math.ceil(RUNS / 10)));

@@ -39,7 +39,7 @@ test('a redelivery and an older message leave the entry unchanged', async () => 
 });
 
 for (const data of ['small', LARGE]) {
-  test(`a message of ${data.length} bytes from a backlog keeps its age, apart from the wait`, async () => {
+  test(`debounce adds only the wait to the time of a ${data.length}-byte message from a backlog`, async () => {
     const stage = play({ debounce: window, payloads: memoryPayloads({ clock: virtualClock(START) }) });
     await stage.deliver({ ...stage.message(KEY, data), publishTime: new Date(START - 30 * 86_400_000) });
     await stage.clock.advance(10_000);
@@ -48,7 +48,7 @@ for (const data of ['small', LARGE]) {
   });
 }
 
-test('if an earlier task cannot publish the newest message, the newest is dead-lettered', async () => {
+test('if the first task of a burst fails to publish, the newest message is dead-lettered', async () => {
   const stage = play({ debounce: { wait: '10s', maxWait: '10s' }, dispatches: false });
   for (const data of ['first', 'last']) await stage.deliver(stage.message(KEY, data));
   Object.assign(stage.target, {
@@ -63,7 +63,7 @@ test('if an earlier task cannot publish the newest message, the newest is dead-l
   assert.equal(stage.entry('k')?.state, 'deadLettered');
 });
 
-test('a returning message goes to the handler', async () => {
+test('debounce passes a message from the return topic to the handler', async () => {
   const stage = play({ debounce: window });
   const message = stage.message(KEY);
   await stage.handle(message, { isReturn: true });
@@ -71,7 +71,7 @@ test('a returning message goes to the handler', async () => {
   assert.equal(stage.memory.entries().size, 0);
 });
 
-test('a message with its own timing or without the key is dead-lettered', async () => {
+test('debounce dead-letters a message that has scheduling attributes or lacks the key', async () => {
   const stage = play({ debounce: window });
   const cases = [
     ...['delay', 'deliverAt', 'scheduleKey'].map(
@@ -89,7 +89,7 @@ test('a message with its own timing or without the key is dead-lettered', async 
   assert.equal(stage.memory.entries().size, 0);
 });
 
-test('invalid options are rejected by name', () => {
+test('debounce rejects invalid options and names them in the error', () => {
   const { tasks, memory } = play();
   const valid = { key: 'body:/id', ...window, topic: TOPIC, ledger: memory };
   for (const wrong of [

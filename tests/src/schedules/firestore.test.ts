@@ -1,6 +1,4 @@
-/**
- * The contract on Firestore: on the local stack's server, and on the one that TEST_FIRESTORE_EMULATOR_HOST names.
- */
+/** Runs the ledger contract on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if it is set. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
@@ -18,7 +16,7 @@ import { CONSUMER, play, SOURCE, START } from './play.ts';
 
 const servers = firestoreServers('enforce');
 
-/** Documents asked for and written, as they leave the client. */
+/** Counts the document reads and writes in the client's requests. */
 function countOperations(firestore: Firestore): { reads: number; writes: number } {
   const counts = { reads: 0, writes: 0 };
   type Send = (method: string, request: Record<string, unknown>, ...rest: unknown[]) => unknown;
@@ -67,7 +65,7 @@ suite('schedules over Firestore', () => {
     return { ledger, queue, api, id: entryId({ ...scope, key: 'k' }) };
   };
 
-  test('a delivery is scheduled with the writes of the caller, or not at all', async () => {
+  test("a schedule change commits or rolls back with the caller's transaction", async () => {
     const { api, queue } = setUp();
     const { firestore } = opened;
     const order = firestore.collection('orders').doc(randomUUID());
@@ -89,7 +87,7 @@ suite('schedules over Firestore', () => {
     assert.deepEqual([(await api.get('k'))?.state, queue.created.length], ['scheduled', 1]);
   });
 
-  test('an ended record has an expiry, a pending one has none, and a new schedule takes it away', async () => {
+  test('a ledger entry has an expiry time only while it is not pending', async () => {
     const { api, id } = setUp();
     const { firestore } = opened;
     const expiry = async () => (await firestore.collection(collection).doc(id).get()).get('expiresAt');
@@ -103,7 +101,7 @@ suite('schedules over Firestore', () => {
     assert.equal(await expiry(), null);
   });
 
-  test('a cancel and a task at the same time: one of them wins, and each says so', async () => {
+  test('if a cancel races with the task, exactly one wins and both report the result', async () => {
     for (let round = 0; round < 8; round += 1) {
       const { api, ledger, id } = setUp();
       const { firestore } = opened;
@@ -124,7 +122,7 @@ suite('schedules over Firestore', () => {
     }
   });
 
-  test('what it costs: one read and one write for each step, none of it for a message without a key', async () => {
+  test('each ledger operation costs one read and at most one write', async () => {
     const { api, ledger, id } = setUp();
     const { firestore } = opened;
     const counts = countOperations(firestore);
@@ -146,7 +144,7 @@ suite('schedules over Firestore', () => {
     assert.equal(await cost(() => api.get('k')), '1 r, 0 w');
   });
 
-  test('debounce: operations per message, and a deadline field that only its entries have', async (t) => {
+  test('debounce uses the expected reads and writes, and only its entries have burstDeadline', async (t) => {
     const { firestore, close } = await onLocalStack('enforce');
     t.after(close);
     const counts = countOperations(firestore);
@@ -183,7 +181,7 @@ suite('schedules over Firestore', () => {
     assert.equal(Object.hasOwn((await stored('plain'))!, 'burstDeadline'), false);
   });
 
-  test('the sweep’s query asks for names alone, and not for the messages in the entries', async () => {
+  test("the sweep's query does not fetch the messages in ledger entries", async () => {
     const { ledger } = setUp();
     const consumer = randomUUID();
     const ids = [randomUUID(), randomUUID()];
@@ -214,7 +212,7 @@ suite('schedules over Firestore', () => {
     for (const fields of asked) assert.deepEqual(fields, [{ fieldPath: 'sweep' }]);
   });
 
-  test('a retention shorter than the longest of a source is refused', () => {
+  test('firestoreLedger rejects a retention below 31 days', () => {
     assert.throws(
       () => firestoreLedger(opened.firestore, { retention: '30d' }),
       refusal('retention', /at least 31d\.$/),

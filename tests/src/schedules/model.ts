@@ -1,6 +1,6 @@
 /**
- * The expected history: a model of ten lines for programs in which nothing fails, and rules over the observed history
- * for all others.
+ * The expected history of a schedule program. A small reference model covers programs without faults. Invariants over
+ * the observed history cover the rest.
  */
 import { arrivalsOf, type Op, type Program, sentAt } from './programs.ts';
 import type { History, Publish, Write } from './run-program.ts';
@@ -44,7 +44,7 @@ export type Invariant =
   | 'once while nothing fails'
   | 'every message is answered';
 
-/** Calls take up to three seconds each, and a fire that loses a race is tried again ten seconds later. */
+/** Allows for calls of up to three seconds each, and for a task that loses a race and is retried ten seconds later. */
 const IN_TIME_MS = 90_000;
 
 export function violations(history: History, { ops, faults }: Program): readonly Invariant[] {
@@ -79,13 +79,19 @@ export function violations(history: History, { ops, faults }: Program): readonly
 const isSuccess = ({ answer, dueTimeMs }: Write): boolean =>
   answer === (dueTimeMs === null ? 'cancelled' : 'scheduled');
 
-/** Whether this is certain: a program's version is a time of the store between its begin and its answer. */
+/**
+ * Returns true only if `one` is certainly newer. A transaction's version is some store time between its start and its
+ * result.
+ */
 function isNewer(one: Write, other: Write): boolean {
   if (one.by === 'message' && other.by === 'message') return one.sentMs > other.sentMs;
   return one.sentMs > (other.by === 'message' ? other.sentMs : (other.answeredMs ?? Infinity));
 }
 
-/** A message replaces a delivery that is already in flight, and gets no answer: there the run in flight may end. */
+/**
+ * Whether a publish came after the write that superseded it. If a message replaces a schedule, a task run that was
+ * already in flight may still finish.
+ */
 function isAfter({ runs }: History, atMs: number, name: string, killer: Write): boolean {
   const { answeredMs = Infinity, by, dueTimeMs } = killer;
   if (atMs <= answeredMs) return false;

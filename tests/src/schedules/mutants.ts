@@ -1,6 +1,4 @@
-/**
- * Plausible ledgers, each with one rule removed, to test the property. None is for use.
- */
+/** Ledger mutants that each remove one rule, to check that the random programs detect it. */
 import { decodeDelayed } from '#shared/tasks/task-body.ts';
 import type { Delayed } from '#shared/tasks/task-body.ts';
 import type { TaskQueue } from '#shared/tasks/task-queue.ts';
@@ -20,7 +18,7 @@ const naming =
       queue.create({ ...task, name: hashOf(...partsOf(decodeDelayed(task.body))) }, limits),
   });
 
-/** Every schedule is the first one of its key. */
+/** Gives every schedule generation 1, as if it were the first for its key. */
 function restarted<Answer>(decision: Decision<Answer>): Decision<Answer> {
   const first = (entry: Entry): Entry => {
     const { delayed } = entry;
@@ -49,8 +47,7 @@ const INVARIANT = 'a success is final';
 
 export const mutants: readonly Mutant[] = [
   {
-    // The generation says the same as the due time, and more: only without both does another due time meet the old
-    // name.
+    // The generation changes whenever the due time does, so task names collide only if both are omitted.
     name: 'a name without the due time (and without the generation, which implies it)',
     breaks: 'in time while nothing fails',
     way: { wrapQueue: naming(({ key, topic, attempt, hop }) => [key, topic, `${attempt}`, `${hop}`]) },

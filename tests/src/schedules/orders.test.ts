@@ -1,6 +1,6 @@
 /**
- * A task that is being dispatched against a writer that replaces or cancels it: every order of their transactions, each
- * cut into its read and its commit.
+ * Races a task dispatch against a writer that replaces or cancels its schedule. Tests every interleaving of their
+ * transactions' reads and commits.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,7 +11,7 @@ import { play, reasonOf } from './play.ts';
 const KEY = 'k';
 type Actor = 'task' | 'writer';
 
-/** The task: read, commit, publish, read, commit. The writer: read, commit. */
+/** The task's steps are read, commit, publish, read and commit. The writer's steps are read and commit. */
 const STEPS = { task: 5, writer: 2 };
 
 function orders(task: number, writer: number): Actor[][] {
@@ -23,7 +23,7 @@ function orders(task: number, writer: number): Actor[][] {
   ];
 }
 
-/** A transaction at a gate waits there until the order lets it pass; once the order is used up every gate is open. */
+/** Each step waits at a gate until the interleaving releases it. All gates open when the interleaving ends. */
 function gates() {
   const waiting = { task: [] as (() => void)[], writer: [] as (() => void)[] };
   let isOpen = true;
@@ -31,7 +31,7 @@ function gates() {
     close: () => void (isOpen = false),
     gate: (actor: Actor): Promise<void> =>
       isOpen ? Promise.resolve() : new Promise((resolve) => void waiting[actor].push(resolve)),
-    /** Lets it take one step; nothing where it has come to its end. */
+    /** Lets the actor take one step. Does nothing if the actor has finished. */
     async pass(actor: Actor): Promise<void> {
       for (let turn = 0; turn < 10 && waiting[actor].length === 0; turn += 1) {
         await new Promise((resolve) => setImmediate(resolve));
@@ -48,7 +48,10 @@ function gates() {
 
 type Gates = ReturnType<typeof gates>;
 
-/** Its transactions read at one gate and commit at the next, and are run again when another was faster. */
+/**
+ * Wraps the ledger so that each transaction waits at a gate before its read and its commit. A transaction is retried
+ * after a conflict.
+ */
 const cut = (memory: MemoryLedger, gate: Gates['gate'], actor: Actor): Ledger => ({
   ...memory,
   change: (id, rule) => {
@@ -95,13 +98,13 @@ function setting() {
   return { ...stage, held, dispatch, program, first, message };
 }
 
-/** Runs the two in the order given, then to their ends. */
+/** Runs the task and the writer in the given order, and then to completion. */
 async function race(order: readonly Actor[], write: (by: Setting) => Promise<string>) {
   const by = setting();
   await by.deliver(by.first());
   await by.clock.advance(10_000);
   by.held.close();
-  // What is published once a success was answered is published after it.
+  // Records the publish count when the writer returns, so that later publishes can be detected.
   const answer = write(by).then((said) => ({ said, before: by.published().length }));
   const run = by.dispatch();
   for (const actor of order) await by.held.pass(actor);
@@ -148,7 +151,7 @@ const writers: readonly Readonly<{
 ];
 
 for (const { name, write, success, late, mayBoth } of writers) {
-  test(`${name} while the task is dispatched: success is final, and too late says so, in every order`, async (t) => {
+  test(`if ${name} during a dispatch, the reported result is true in every interleaving`, async (t) => {
     const seen = new Set<string>();
     for (const order of orders(STEPS.task, STEPS.writer)) {
       const { said, before, status, published, state } = await race(order, write);
@@ -158,7 +161,7 @@ for (const { name, write, success, late, mayBoth } of writers) {
       assert.equal(status, 204, what);
       assert.ok(said === success || said === late, what);
       if (said === late) assert.deepEqual([published, state], [['old'], 'delivered'], what);
-      // After a success the old one is gone for good, unless the new one came when it had been delivered.
+      // After a success, the old message must not be published unless it was delivered before the write.
       if (said === success && !mayBoth) assert.deepEqual([published, state], [[], 'cancelled'], what);
       if (said === success && late !== '-') assert.equal(published.length, before, what);
       if (said === success && mayBoth) assert.ok(published.length <= 1 && state !== 'delivered', what);

@@ -1,5 +1,6 @@
 /**
- * All parts around one ledger on virtual time: the stage, the queue, the republisher, programs and the sweep.
+ * A fixture with all parts that use one ledger, in virtual time: the delay middleware, the queue, the republisher, the
+ * schedules API and the sweep.
  */
 import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { delay } from '#shared/delay/delay.ts';
@@ -33,13 +34,13 @@ export type PlayOptions = Readonly<{
   payloads?: PayloadStore;
   /** Replaces the delay stage with debounce on the attribute `key`. */
   debounce?: Pick<DebounceOptions, 'wait' | 'maxWait'> | undefined;
-  /** Wraps the ledger, or the queue, of the stage, the republisher and the sweep. */
+  /** Wraps the ledger for the middleware, the republisher and the sweep. `wrapQueue` does the same for the queue. */
   wrapLedger?: (ledger: MemoryLedger) => Ledger;
-  /** Of the republisher, instead of `wrapLedger`. */
+  /** Wraps the republisher's ledger instead of `wrapLedger`. */
   wrapFiring?: (ledger: MemoryLedger) => Ledger;
   wrapQueue?: (queue: MemoryTasks) => TaskQueue;
   republisher?: Partial<RepublishOptions>;
-  /** The clock of stage and republisher minus the true one. */
+  /** The clock skew of the middleware and the republisher. */
   skewMs?: number;
   /** Whether tasks are dispatched when they fall due. Default true. */
   dispatches?: boolean;
@@ -92,7 +93,7 @@ export function play(options: PlayOptions = {}) {
   const sweep = sweepSchedules(ledger, queue, { clock: worker });
 
   let ids = 0;
-  /** As the server publishes it now. */
+  /** Creates a message with the current time as its publish time. */
   const message = (attributes: Record<string, string>, data = 'hello'): Message => {
     ids += 1;
     return {
@@ -113,7 +114,7 @@ export function play(options: PlayOptions = {}) {
     message,
     dispatch,
     deliver: (received: Message): Promise<Outcome> => clock.until(handler(received, context)),
-    /** Without waiting on virtual time, for interleavings. */
+    /** Like `deliver`, but does not advance virtual time. Use it for interleavings. */
     handle: (received: Message, given: Partial<Context> = {}): Promise<Outcome> =>
       handler(received, { ...context, ...given }),
     sweep: (given: Partial<SweepContext> = {}) => clock.until(sweep({ ...sweepContext(clock), ...given })),

@@ -5,10 +5,10 @@ import { expected, violations } from './model.ts';
 import { calmPrograms, programs } from './programs.ts';
 import { runProgram } from './run-program.ts';
 
-/** With crashes; a quarter as many without. `npm run test:deep` takes 3,000. */
+/** The number of programs with faults. A quarter as many run without faults. `npm run test:deep` runs 3,000. */
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
 
-test('while nothing fails, deliveries are those of the ten-line model, and on time', async () => {
+test('without faults, schedules are delivered on time as the reference model predicts', async () => {
   await fc.assert(
     fc.asyncProperty(calmPrograms, async (program) => {
       const { publishes } = await runProgram({}, program);
@@ -18,7 +18,7 @@ test('while nothing fails, deliveries are those of the ten-line model, and on ti
   );
 });
 
-test('whatever fails: never early, a success is final, and the last one is delivered', async () => {
+test('under random faults, no schedule fires early or after a cancel, and the last one is delivered', async () => {
   await fc.assert(
     fc.asyncProperty(programs, async (program) => {
       const history = await runProgram({}, program);
@@ -28,7 +28,7 @@ test('whatever fails: never early, a success is final, and the last one is deliv
   );
 });
 
-test('whatever fails, the same holds for schedules that do not fit a task', async () => {
+test('under random faults, the schedule invariants hold for messages that are too large for a task', async () => {
   await fc.assert(
     fc.asyncProperty(programs, async (program) => {
       const history = await runProgram({ isLarge: true }, program);

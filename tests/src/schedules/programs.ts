@@ -1,18 +1,18 @@
 /**
- * Random programs over one key: messages that schedule, replace and cancel, arriving late, twice and in any order;
- * programs that do the same in transactions; a queue that is purged; and calls that fail before or after they worked.
+ * Random programs for one schedule key. Messages schedule, replace and cancel, and can be late, duplicated or
+ * reordered. Transactions do the same. The queue can be purged, and calls can fail before or after they take effect.
  */
 import fc from 'fast-check';
 import type { NetworkFault } from '#shared/testing/engine/faults.ts';
 
-/** Times are milliseconds from the start, on a grid, so that "before" and "after" are plain. */
+/** Times are milliseconds from the start. They are on a grid, so that their order is unambiguous. */
 export type Op =
   | Readonly<{
       kind: 'message';
       sentMs: number;
-      /** How long after it was sent it arrives, each time. */
+      /** The delay of each delivery after the message was sent. */
       arrivals: readonly number[];
-      /** Absent: it cancels. */
+      /** `null` cancels the schedule. */
       dueTimeMs: number | null;
     }>
   | Readonly<{ kind: 'program'; sentMs: number; dueTimeMs: number | null }>
@@ -22,16 +22,16 @@ export type Port = 'ledger' | 'queue' | 'publisher';
 
 export type Program = Readonly<{
   ops: readonly Op[];
-  /** Of the n-th call of a port, from 1. */
+  /** Each fault applies to call number `call` of a port, counted from 1. */
   faults: readonly Readonly<{ port: Port; call: number; how: NetworkFault }>[];
-  /** How long calls of the ledger take, one after the other, over and over. */
+  /** The latencies of ledger calls, used cyclically. */
   latencies: readonly number[];
 }>;
 
 const GRID_MS = 500;
 const time = (seconds: number) =>
   fc.integer({ min: 0, max: (seconds * 1_000) / GRID_MS }).map((n) => n * GRID_MS);
-/** Between the grid times, so that nothing is due at the time of an event. */
+/** Due times fall between grid points, so that nothing is due at the time of an event. */
 const dueTime = fc.option(
   time(90).map((ms) => ms + GRID_MS / 2),
   { freq: 3, nil: null },
@@ -57,7 +57,7 @@ const fault = fc.record({
 
 const latencies = fc.array(fc.integer({ min: 0, max: 1_500 }), { minLength: 1, maxLength: 5 });
 
-/** One message after the other, as they were sent, and nothing fails: what the ten-line model is about. */
+/** Programs without faults or latency, which the reference model can predict. */
 export const calmPrograms: fc.Arbitrary<Program> = fc.record({
   ops: fc.array(fc.oneof({ weight: 3, arbitrary: message }, { weight: 1, arbitrary: program }), {
     minLength: 1,
@@ -80,7 +80,7 @@ export const programs: fc.Arbitrary<Program> = fc.record({
   latencies,
 });
 
-/** Scattered messages, or up to 70 in a row that leave the key no quiet time. They are published in index order. */
+/** A few scattered messages, or up to 70 in quick succession. They are published in index order. */
 const burstMessages = fc
   .tuple(
     fc.array(message, { minLength: 1, maxLength: 70, size: 'max' }),
@@ -92,7 +92,7 @@ const burstMessages = fc
       .map((op, index) => ({ ...op, sentMs: index * gapMs })),
   );
 
-/** For debounce. Half of them have no failures, because time limits are only promised for those. */
+/** Programs for debounce. Half have no faults, because the time limits are only guaranteed without faults. */
 export const bursts: fc.Arbitrary<Program> = fc
   .tuple(
     burstMessages,
@@ -107,7 +107,7 @@ export const bursts: fc.Arbitrary<Program> = fc
     latencies: latenciesMs,
   }));
 
-/** Each event gets its own millisecond; equal ones keep the order of the program. */
+/** Gives each event its own millisecond. Events with equal times keep their program order. */
 export const sentAt = (op: Op, index: number): number => op.sentMs + index * 7;
 export const arrivalsOf = (op: Op, index: number): readonly number[] =>
   op.kind === 'message'

@@ -11,7 +11,7 @@ import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { play, reasonOf, SOURCE, START } from './play.ts';
 
-/** The stage as a function has it, before a queue that takes no task until `repaired()`. */
+/** The delay middleware with dead-lettering, and a queue that rejects every task until `repaired()` is called. */
 function refusing(onDone: (payload: PayloadRef) => void = () => {}) {
   let way: 'refuses' | 'takes' | 'loses' = 'refuses';
   const ended: string[] = [];
@@ -51,7 +51,7 @@ function refusing(onDone: (payload: PayloadRef) => void = () => {}) {
   };
 }
 
-test('a message that no queue takes, and whose dead letter is not published, is not lost: it comes again, and is dead-lettered then', async () => {
+test('a message whose task is rejected is retried until its dead letter is published', async () => {
   const { dead, deliver, message, entry } = refusing();
   const refused = message({ scheduleKey: 'k', delay: '60' });
   dead.failOn(1, 'refused');
@@ -61,7 +61,7 @@ test('a message that no queue takes, and whose dead letter is not published, is 
   assert.equal(dead.published.length, 1);
 });
 
-test('a message that no queue took is scheduled when it comes again to one that does', async () => {
+test('a message whose task was rejected is scheduled if it is redelivered after the queue is fixed', async () => {
   const { clock, dead, deliver, message, repaired, published } = refusing();
   const refused = message({ scheduleKey: 'k', delay: '60' });
   dead.failOn(1, 'refused');
@@ -72,7 +72,7 @@ test('a message that no queue took is scheduled when it comes again to one that 
   assert.deepEqual([published(), dead.published], [['hello'], []]);
 });
 
-test('a newer schedule takes precedence over a message that no queue took', async () => {
+test('a newer cancel makes a message whose task was rejected stale', async () => {
   const { clock, deliver, message, repaired, published, entry } = refusing();
   const refused = message({ scheduleKey: 'k', delay: '60' });
   await deliver(refused);
@@ -85,14 +85,14 @@ test('a newer schedule takes precedence over a message that no queue took', asyn
   assert.deepEqual([published(), entry('k')?.state], [[], 'cancelled']);
 });
 
-test('the payload of a message that no queue took is marked as done: nothing will read it', async () => {
+test('the payload of a message whose task was rejected is marked as done', async () => {
   const ended: string[] = [];
   const { deliver, message } = refusing(({ id }) => ended.push(id));
   await deliver(message({ scheduleKey: 'k', delay: '60' }, 'x'.repeat(200_000)));
   assert.equal(ended.length, 1);
 });
 
-/** A program's schedule before a queue that refuses every task until `repaired()`, and what the sweep says of it. */
+/** Adds a transactional `put` and a sweep that records its log lines to the rejecting fixture. */
 function program() {
   const stage = refusing();
   const lines: (readonly [string, unknown])[] = [];
@@ -106,7 +106,7 @@ function program() {
   return { ...stage, put, lines, sweepLogging: () => stage.sweep({ log }) };
 }
 
-test('a program’s schedule that the queue refuses is marked, logged as an error, listed, and swept no more', async () => {
+test('the sweep marks a schedule whose task is rejected as refused, logs it and does not retry it', async () => {
   const { clock, put, lines, sweepLogging, schedules } = program();
   await put();
   await clock.advance(60_000);
@@ -122,7 +122,7 @@ test('a program’s schedule that the queue refuses is marked, logged as an erro
   assert.equal(lines.length, 1);
 });
 
-test('afterCommit says at once that the queue refuses, and leaves nothing for the sweep', async () => {
+test('afterCommit fails with TASK_REFUSED if the queue rejects the task, and the sweep skips it', async () => {
   const { clock, put, sweepLogging, schedules } = program();
   const change = await put();
   await assert.rejects(change.afterCommit(), { code: 'TASK_REFUSED' });
@@ -131,7 +131,7 @@ test('afterCommit says at once that the queue refuses, and leaves nothing for th
   assert.equal((await sweepLogging()).due, 0);
 });
 
-test('what was refused keeps its message, and is delivered once it is reopened after the queue is repaired', async () => {
+test('reopen delivers a refused schedule after the queue is fixed', async () => {
   for (const data of ['hello', 'x'.repeat(200_000)]) {
     const { clock, put, sweepLogging, schedules, repaired, published } = program();
     await put(data);
@@ -148,7 +148,7 @@ test('what was refused keeps its message, and is delivered once it is reopened a
   }
 });
 
-test('a refused schedule yields to a later schedule and to a cancel, and its payload is marked as done', async () => {
+test('replacing or cancelling a refused schedule marks its payload as done', async () => {
   for (const way of ['replace', 'cancel'] as const) {
     const { clock, put, sweepLogging, schedules, memory, repaired, published, ended } = program();
     await put('x'.repeat(200_000));
@@ -166,7 +166,7 @@ test('a refused schedule yields to a later schedule and to a cancel, and its pay
   }
 });
 
-test('a lost task that the queue refuses when it is put back keeps its message too', async () => {
+test('a schedule can be reopened if the queue rejects the replacement for its lost task', async () => {
   const { clock, deliver, message, repaired, refuse, lose, ...rest } = program();
   const { sweepLogging, schedules, entry, published } = rest;
   lose();

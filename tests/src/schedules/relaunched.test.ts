@@ -1,6 +1,5 @@
 /**
- * A dead letter that is sent again keeps its place: its version is that of its first publish, so what was asked for
- * since then stands.
+ * A relaunched dead letter keeps the version of its first publish, so it does not override newer requests for its key.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,13 +8,13 @@ import { play, reasonOf } from './play.ts';
 
 const KEY = 'order/1';
 
-/** As an operator publishes it again now, with the time of its first publish. */
+/** Turns `fresh` into a relaunch of `first` by adding the original publish time. */
 const again = (fresh: Message, first: Message): Message => ({
   ...fresh,
   attributes: { ...fresh.attributes, originPublishTime: first.publishTime.toISOString() },
 });
 
-test('a dead letter that is sent again does not replace a newer schedule of its key', async () => {
+test('a relaunched dead letter does not replace a newer schedule of its key', async () => {
   const { clock, deliver, message, published } = play();
   const old = message({ scheduleKey: KEY, delay: '600' }, 'old');
   await clock.advance(1_000);
@@ -27,7 +26,7 @@ test('a dead letter that is sent again does not replace a newer schedule of its 
   assert.deepEqual(published(), ['new']);
 });
 
-test('a cancel that is sent again does not withdraw a newer schedule', async () => {
+test('a relaunched cancel does not cancel a newer schedule', async () => {
   const { clock, deliver, message, published } = play();
   const old = message({ scheduleKey: KEY, cancel: 'true' });
   await clock.advance(1_000);
@@ -37,7 +36,7 @@ test('a cancel that is sent again does not withdraw a newer schedule', async () 
   assert.deepEqual(published(), ['new']);
 });
 
-test('a dead letter that is sent again is scheduled where nothing newer is there, also over its own end', async () => {
+test('a relaunched message is scheduled again if its key has no newer schedule', async () => {
   const { clock, deliver, message, published, target } = play();
   const first = message({ scheduleKey: KEY, delay: '1' }, 'first');
   await deliver(first);
@@ -50,7 +49,7 @@ test('a dead letter that is sent again is scheduled where nothing newer is there
   assert.equal(target.published[1]?.attributes['originPublishTime'], first.publishTime.toISOString());
 });
 
-test('an originPublishTime ahead of the publish time gives no later place: a publisher cannot claim the future', async () => {
+test('an originPublishTime in the future does not make a message override later schedules', async () => {
   const { clock, deliver, message, published } = play();
   const claims = { originPublishTime: '2031-01-01T00:00:00Z' };
   await deliver(message({ scheduleKey: KEY, delay: '600', ...claims }, 'claims'));
@@ -60,7 +59,7 @@ test('an originPublishTime ahead of the publish time gives no later place: a pub
   assert.deepEqual(published(), ['later']);
 });
 
-test('an originPublishTime that is no time, or the epoch, counts as none', async () => {
+test('an originPublishTime that is invalid or the Unix epoch is ignored', async () => {
   const { clock, deliver, message, published } = play();
   await deliver(message({ scheduleKey: KEY, delay: '600' }, 'first'));
   for (const originPublishTime of ['yesterday', '1970-01-01T00:00:00Z', '']) {

@@ -9,7 +9,7 @@ const KEY = 'invoice/17';
 const at = (seconds: number) => new Date(START + seconds * 1_000).toISOString();
 const lost = (): TransientError => new TransientError('LOST', 'reply lost');
 
-test('L1: a message with a scheduleKey never goes on directly, and the schedule that it replaces does not fire', async () => {
+test('L1: a message with a scheduleKey and no delay goes through the ledger and replaces the schedule', async () => {
   const { clock, deliver, message, passed, published } = play();
   await deliver(message({ scheduleKey: KEY, delay: '10' }, 'M0'));
   await clock.advance(1_000);
@@ -31,13 +31,13 @@ test('L1: a message that was cancelled is not delivered by a redelivery after it
   assert.deepEqual([published(), passed.length, entry(KEY)?.state], [[], 0, 'cancelled']);
 });
 
-test('L2: both ways write the same identity, and with an entry there is only one way', async () => {
+test('L2: a delayed message keeps its dedupId on redelivery, and a ledger entry prevents the copy', async () => {
   for (const ledgerFor of ['keys', 'all'] as const) {
     const { clock, deliver, message, passed, target } = play({ ledgerFor });
     const received = message({ delay: '10' }, 'M0');
     await deliver(received);
     await clock.advance(120_000);
-    // Pub/Sub's clock has come as far.
+    // A newer message shows the middleware that Pub/Sub's clock has passed the due time.
     await deliver(message({}, 'another'));
     await deliver(received);
     await clock.advance(120_000);
@@ -51,7 +51,7 @@ test('L2: both ways write the same identity, and with an entry there is only one
   }
 });
 
-test('L3: a message that comes while the former is firing, or after it, is a delivery of its own', async () => {
+test('L3: a message that arrives while or after the previous schedule fires is a new schedule', async () => {
   for (const when of ['firing', 'delivered'] as const) {
     const { clock, deliver, message, memory, tasks, published, entry } = play({
       dispatches: when === 'delivered',
@@ -63,7 +63,7 @@ test('L3: a message that comes while the former is firing, or after it, is a del
     if (when === 'firing') await memory.change(id, fire({ generation, token: 't', leaseMs: 30_000 }));
     assert.equal(entry(KEY)?.state, when);
     assert.equal(reasonOf(await deliver(message({ scheduleKey: KEY, delay: '5' }, 'M1'))), 'scheduled');
-    // The old one's last step finds another generation, and is without effect.
+    // The old task's last step finds a newer generation and has no effect.
     const late = await memory.change(id, markDelivered({ generation, token: 't' }));
     assert.equal(late.answer, 'movedOn');
     assert.equal(entry(KEY)?.state, 'scheduled');
@@ -75,7 +75,7 @@ test('L3: a message that comes while the former is firing, or after it, is a del
   }
 });
 
-test('L3: what was firing when it was replaced may still be published: a caller that cancels then is told', async () => {
+test('L3: put and cancel return tooLate while a replaced schedule may still be publishing', async () => {
   const { clock, deliver, message, memory, schedules, entry } = play({ dispatches: false });
   const id = entryId({ consumer: CONSUMER, source: SOURCE, key: KEY });
   await deliver(message({ scheduleKey: KEY, delay: '10' }, 'M0'));
@@ -87,13 +87,13 @@ test('L3: what was firing when it was replaced may still be published: a caller 
   const cancel = () => memory.transact((tx) => schedules.cancel(tx, KEY));
   assert.deepEqual([(await put()).answer, entry(KEY)?.state], ['tooLate', 'scheduled']);
   assert.deepEqual([(await cancel()).answer, entry(KEY)?.state], ['tooLate', 'cancelled']);
-  // Its last step says that nothing is in flight any more; a run that died is forgotten a minute after it began.
+  // The task's last step clears the in-flight marker. A crashed run's marker expires a minute after it began.
   await memory.change(id, markDelivered({ generation, token: 't' }));
   assert.equal((await cancel()).answer, 'cancelled');
   assert.equal(entry(KEY)?.state, 'cancelled');
 });
 
-test('L4: a cancel that came too late still stops messages older than itself', async () => {
+test('L4: a cancel that arrives after delivery still makes older messages stale', async () => {
   const { clock, deliver, message, published, entry } = play();
   await deliver(message({ scheduleKey: KEY, delay: '10' }, 'M0'));
   const m1 = message({ scheduleKey: KEY, delay: '30' }, 'M1');
@@ -106,7 +106,7 @@ test('L4: a cancel that came too late still stops messages older than itself', a
   assert.deepEqual(published(), ['M0']);
 });
 
-test('L5: a program whose clock is two minutes off neither blocks later messages nor is blocked by earlier', async () => {
+test('L5: a two-minute clock skew in the schedules API does not change which write wins', async () => {
   for (const skewMs of [120_000, -120_000]) {
     const { clock, deliver, message, memory, schedules, published } = play({ skewMs });
     await deliver(message({ scheduleKey: KEY, delay: '600' }, 'before'));
@@ -121,7 +121,7 @@ test('L5: a program whose clock is two minutes off neither blocks later messages
   }
 });
 
-test('L6: a transaction function that is run again after it was replaced writes nothing, and says so', async () => {
+test('L6: a retried transaction returns superseded and writes nothing if its schedule was replaced', async () => {
   const { clock, memory, schedules, published } = play();
   const tx = { reads: new Map(), writes: new Map() };
   const commit = () => {
@@ -142,7 +142,7 @@ test('L6: a transaction function that is run again after it was replaced writes 
   assert.deepEqual(published(), ['P2']);
 });
 
-test('L7: the mark of a task that has fired, or was cancelled meanwhile, changes nothing', async () => {
+test('L7: afterCommit does not overwrite an entry that was delivered or cancelled meanwhile', async () => {
   for (const meanwhile of ['fired', 'cancelled'] as const) {
     const { clock, memory, schedules, tasks, entry, published } = play();
     const change = await memory.transact((tx) => schedules.put(tx, KEY, { data: 'P', delay: '1s' }));
@@ -163,7 +163,7 @@ test('L7: the mark of a task that has fired, or was cancelled meanwhile, changes
   }
 });
 
-test('L8: a task that is lost while its entry is firing is put back after lease and grace', async () => {
+test('L8: the sweep recreates a task that was lost while firing, after the lease and grace period', async () => {
   const { clock, deliver, dispatch, message, memory, sweep, tasks, entry, published } = play({
     dispatches: false,
   });
@@ -183,7 +183,7 @@ test('L8: a task that is lost while its entry is firing is put back after lease 
   assert.deepEqual([published(), entry(KEY)?.state], [['M0'], 'delivered']);
 });
 
-test('L8: while no queue runs tasks for a day, an entry is put back a few times and not every ten minutes', async () => {
+test('L8: the sweep backs off when it recreates tasks for a queue that is stopped for a day', async () => {
   const { clock, deliver, message, sweep, tasks, published, dispatch } = play({ dispatches: false });
   await deliver(message({ scheduleKey: KEY, delay: '60' }, 'M0'));
   for (let sweeps = 0; sweeps < 288; sweeps += 1) {
@@ -195,8 +195,8 @@ test('L8: while no queue runs tasks for a day, an entry is put back a few times 
   assert.deepEqual(published(), ['M0']);
 });
 
-test('L9: a fast clock delivers nothing early, a slow one makes no loop', async () => {
-  // With the longest hop of 29.5 days the third one's first task wakes seconds before the due time.
+test('L9: a fast clock causes no early delivery, and a slow clock causes no task loop', async () => {
+  // The longest hop is 29.5 days, so the first task for `hop` runs seconds before its due time.
   const delays = { soon: 10, plain: 15, hop: 29.5 * 86_400 + 30, far: 40 * 86_400 };
   for (const skewMs of [20_000, -20_000]) {
     const { clock, deliver, message, publishedAt, published, tasks, passed } = play({ skewMs });
@@ -214,7 +214,7 @@ test('L9: a fast clock delivers nothing early, a slow one makes no loop', async 
   }
 });
 
-test('L10: the record of an ended schedule outlives every redelivery of the source', async () => {
+test("L10: an ended schedule's entry still rejects redeliveries after 31 days", async () => {
   const { clock, deliver, message, published } = play();
   const m0 = message({ scheduleKey: KEY, delay: '10' }, 'M0');
   const cancelled = message({ scheduleKey: 'other', delay: '10' }, 'M1');
@@ -228,7 +228,7 @@ test('L10: the record of an ended schedule outlives every redelivery of the sour
   assert.deepEqual(published(), ['M0']);
 });
 
-test('L11: a task fires while its entry still says unscheduled', async () => {
+test('L11: a task delivers its message even if its entry is still marked unscheduled', async () => {
   const { clock, memory, schedules, tasks, entry, published } = play();
   const change = await memory.transact((tx) => schedules.put(tx, KEY, { data: 'P', delay: '5s' }));
   const { change: commit } = memory;
@@ -240,7 +240,7 @@ test('L11: a task fires while its entry still says unscheduled', async () => {
   assert.deepEqual([entry(KEY)?.state, published()], ['delivered', ['P']]);
 });
 
-test('L12: a plain delay that is purged from the queue is lost without an entry, and put back with one', async () => {
+test('L12: the sweep recovers a purged task only if its message has a ledger entry', async () => {
   for (const ledgerFor of ['keys', 'all'] as const) {
     let isPurged = true;
     const { clock, deliver, message, sweep, published } = play({

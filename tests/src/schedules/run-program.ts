@@ -1,5 +1,6 @@
 /**
- * Plays a program to its end on virtual time, and returns what was visible from outside: answers and publishes.
+ * Runs a program to completion in virtual time, and returns the observable history: the results of writes and the
+ * publishes.
  */
 import { sleep } from '#shared/core/clock.ts';
 import { TransientError } from '#shared/core/errors.ts';
@@ -19,18 +20,18 @@ import { arrivalsOf, type Op, type Port, type Program, sentAt } from './programs
 export type Write = Readonly<{
   name: string;
   by: 'message' | 'program';
-  /** When it was published; when the program's transaction began. */
+  /** The message's publish time, or the transaction's start time. */
   sentMs: number;
   id: string;
-  /** Absent: it cancels. */
+  /** `null` cancels the schedule. */
   dueTimeMs: number | null;
-  /** `scheduled`, `cancelled`, `tooLate`, …: the first answer that was no retry. */
+  /** The first result other than retry, such as `scheduled`, `cancelled` or `tooLate`. */
   answer?: string;
   answeredMs?: number;
 }>;
 
 export type Publish = Readonly<{ name: string; atMs: number }>;
-/** A task's run, of the schedule that its body holds. */
+/** One run of a task. `name` identifies the schedule in its body. */
 type Run = Readonly<{ name: string; fromMs: number; toMs: number }>;
 export type History = Readonly<{
   writes: readonly Write[];
@@ -38,21 +39,19 @@ export type History = Readonly<{
   runs: readonly Run[];
 }>;
 
-/** What a mutant changes. */
+/** The behavior that a mutant or test variant replaces. */
 export type Way = Readonly<{
   wrapLedger?: (ledger: MemoryLedger, pause: () => Promise<void>) => Ledger;
   wrapQueue?: (queue: TaskQueue) => TaskQueue;
   received?: (message: Message, nowMs: number) => Message;
-  /**
-   * Every third schedule stays small, the others stand in a payload store, whose calls fail as those of the queue do.
-   */
+  /** Puts two of every three messages in a payload store, whose calls share the queue's faults. */
   isLarge?: true;
   /** Messages are debounced, and their due times are ignored. */
   debounce?: PlayOptions['debounce'];
 }>;
 
 const KEY = 'k';
-/** Larger than a task. */
+/** Makes a message too large for a task. */
 const PADDING = '|'.padEnd(110_000, 'x');
 const MINUTE_MS = 60_000;
 const REDELIVERY_MS = 10_000;
@@ -65,7 +64,7 @@ export async function runProgram(way: Way, { ops, faults, latencies }: Program):
   const publishes: Publish[] = [];
   const runs: Run[] = [];
   const purged = new Set<Task>();
-  // Of two faults of one call, the first counts.
+  // If two faults target the same call, the first applies.
   const faultOf = atCalls(
     Object.fromEntries(faults.toReversed().map(({ port, call: nth, how }) => [`${port} ${nth}`, how])),
   );

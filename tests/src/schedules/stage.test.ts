@@ -12,7 +12,7 @@ import { refusal } from '#shared/fixtures/refusal.ts';
 
 const KEY = 'order/1';
 
-test('a scheduled message arrives once, at its due time, without its delivery options and with its identity', async () => {
+test('a scheduled message is published once at its due time, with a dedupId and no scheduling attributes', async () => {
   const { clock, deliver, message, target, publishedAt, entry } = play();
   const received = message({ scheduleKey: KEY, delay: '60', tenant: 'a' }, 'hello');
   assert.equal(reasonOf(await deliver(received)), 'scheduled');
@@ -28,7 +28,7 @@ test('a scheduled message arrives once, at its due time, without its delivery op
   assert.deepEqual([state, delayed], ['delivered', undefined]);
 });
 
-test('a message with a key and without a delay comes at once, and redeliveries of it do not come again', async () => {
+test('a message with a scheduleKey and no delay is published immediately and only once', async () => {
   const { clock, deliver, message, published, tasks } = play();
   const received = message({ scheduleKey: KEY });
   for (const reason of ['scheduled', 'scheduled']) assert.equal(reasonOf(await deliver(received)), reason);
@@ -38,7 +38,7 @@ test('a message with a key and without a delay comes at once, and redeliveries o
   assert.deepEqual([published(), tasks.created.length], [['hello'], 1]);
 });
 
-test('a redelivery before the due time finds the existing task, by the generation of the entry', async () => {
+test("a redelivery before the due time reuses the entry's generation and creates no second task", async () => {
   const { deliver, message, tasks, entry } = play();
   tasks.failOn(1, 'reply lost');
   const received = message({ scheduleKey: KEY, delay: '60' });
@@ -50,7 +50,7 @@ test('a redelivery before the due time finds the existing task, by the generatio
   assert.equal(decodeDelayed(tasks.created[0]!.body).entry?.generation, generation);
 });
 
-test('a task that no queue ever takes makes the message a dead letter, and leaves nothing for the sweep', async () => {
+test('a permanently rejected task makes its message a dead letter, and the sweep skips the entry', async () => {
   const { clock, deliver, message, sweep, entry } = play({
     wrapQueue: (queue) => ({
       ...queue,
@@ -64,14 +64,14 @@ test('a task that no queue ever takes makes the message a dead letter, and leave
   assert.deepEqual(await sweep(), { due: 0, done: 0, refused: 0, failed: 0, isWhole: true });
 });
 
-test('a message that is too large is refused before anything is written to the ledger', async () => {
+test('a message that is too large for a task is dead-lettered without a ledger entry', async () => {
   const { deliver, message, entry } = play();
   const outcome = await deliver(message({ scheduleKey: KEY, delay: '60' }, 'x'.repeat(200_000)));
   assert.ok(outcome.kind === 'deadLetter' && codeOf(outcome.error) === 'TASK_TOO_LARGE');
   assert.equal(entry(KEY), undefined);
 });
 
-test('a store that is down is a retry, for a schedule and for a cancel', async () => {
+test('a schedule or cancel message returns retry if the ledger is down', async () => {
   const { deliver, message, tasks } = play({
     wrapLedger: (ledger) => ({ ...ledger, change: () => Promise.reject(new Error('down')) }),
   });
@@ -84,7 +84,7 @@ test('a store that is down is a retry, for a schedule and for a cancel', async (
   assert.equal(tasks.calls(), 0);
 });
 
-test('keys of two sources or consumers are two deliveries', async () => {
+test('the same schedule key on two sources gives two independent deliveries', async () => {
   const { clock, memory, tasks, schedules: own, published } = play();
   const { schedules } = await import('#shared/schedules/schedules.ts');
   const options = { clock, consumer: 'delay', topic: TOPIC };
@@ -97,7 +97,7 @@ test('keys of two sources or consumers are two deliveries', async () => {
   assert.deepEqual(published().toSorted(), ['one', 'two']);
 });
 
-test('with an entry for every message, two messages of one dedupId are still two', async () => {
+test('with ledgerFor "all", two messages with the same dedupId are both delivered', async () => {
   const { clock, deliver, message, target } = play({ ledgerFor: 'all' });
   await deliver(message({ dedupId: 'same', delay: '10' }, 'A'));
   await deliver(message({ dedupId: 'same', delay: '20' }, 'B'));
@@ -108,7 +108,7 @@ test('with an entry for every message, two messages of one dedupId are still two
   );
 });
 
-test('a second run of a task that is publishing is refused, and afterwards finds the message delivered', async () => {
+test('a second run of a task gets 409 while the first is publishing, and does not publish again', async () => {
   const { clock, deliver, message, tasks, dispatch, target, published } = play({ dispatches: false });
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
   await clock.advance(1_000);
@@ -126,7 +126,7 @@ test('a second run of a task that is publishing is refused, and afterwards finds
   assert.deepEqual(published(), ['hello']);
 });
 
-test('a run whose lease ended before its publish began does not publish: another run may have', async () => {
+test('a task run does not publish if its lease expired before the publish began', async () => {
   let isSlow = true;
   const { clock, deliver, message, tasks, dispatch, published } = play({
     dispatches: false,
@@ -148,7 +148,7 @@ test('a run whose lease ended before its publish began does not publish: another
   assert.deepEqual(published(), ['hello']);
 });
 
-test('a republisher that was suspended under its lease does not publish: another run may have', async () => {
+test('a republisher that was suspended past its lease does not publish', async () => {
   const world = play({
     dispatches: false,
     wrapFiring: (ledger) => ({
@@ -171,12 +171,12 @@ test('a republisher that was suspended under its lease does not publish: another
   assert.deepEqual(published(), ['hello']);
 });
 
-test('with a ledger a publish may not take longer than a cancel assumes', () => {
+test('the republisher rejects a publishTimeout above 30 s if it has a ledger', () => {
   const republisher = { publishTimeout: '31s' } as const;
   assert.throws(() => play({ republisher }), refusal('publishTimeout'));
 });
 
-test('only the run that fired last marks the entry as delivered', () => {
+test('markDelivered succeeds only for the current generation and the latest firing token', () => {
   const firing = anEntry({ state: 'firing', firing: { token: 'second', untilMs: 1 } });
   const { generation } = firing;
   assert.equal(markDelivered({ generation, token: 'first' })(firing, 2).answer, 'movedOn');
@@ -184,7 +184,7 @@ test('only the run that fired last marks the entry as delivered', () => {
   assert.equal(markDelivered({ generation, token: 'second' })(firing, 2).answer, 'delivered');
 });
 
-test('a publish of unknown outcome is repeated after the lease, under the same dedupId', async () => {
+test('a publish with an unknown result is repeated after the lease, with the same dedupId', async () => {
   const { clock, deliver, message, target, publishedAt, entry } = play();
   target.failOn(1, 'reply lost');
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
@@ -195,7 +195,7 @@ test('a publish of unknown outcome is repeated after the lease, under the same d
   assert.equal(entry(KEY)?.state, 'delivered');
 });
 
-test('a message that can never be published goes to the dead letters, and its entry ends', async () => {
+test('a message whose publish fails permanently is dead-lettered, and its entry ends', async () => {
   const { clock, deliver, message, sweep, dead, entry, target } = play();
   const attributes = { scheduleKey: KEY, delay: '1' };
   Object.assign(target, { publish: () => Promise.reject(new PermanentError('TOPIC_MISSING', 'gone')) });
@@ -206,7 +206,7 @@ test('a message that can never be published goes to the dead letters, and its en
   assert.equal((await sweep()).due, 0);
 });
 
-test('the last attempt of a queue with a limit gives no scheduled message to the dead letters: the sweep has it', async () => {
+test('a scheduled message that fails its last queue attempt is recovered by the sweep', async () => {
   const { clock, deliver, message, tasks, dispatch, sweep, dead, target, published } = play({
     dispatches: false,
     republisher: { maxAttempts: 3 },
@@ -222,7 +222,7 @@ test('the last attempt of a queue with a limit gives no scheduled message to the
   assert.deepEqual(published(), ['hello']);
 });
 
-test('a hop whose schedule was cancelled makes no next one', async () => {
+test('a hop creates no further task after its schedule is cancelled', async () => {
   const { clock, deliver, message, tasks } = play();
   await deliver(message({ scheduleKey: KEY, delay: String(90 * 86_400) }));
   await clock.advance(86_400_000);
@@ -231,7 +231,7 @@ test('a hop whose schedule was cancelled makes no next one', async () => {
   assert.deepEqual([tasks.created.length, tasks.pending()], [1, 0]);
 });
 
-test('a republisher without a ledger neither publishes nor dead-letters a message that belongs to one', async () => {
+test('a republisher without a ledger returns 409 for a task that needs a ledger', async () => {
   const { clock, deliver, message, tasks, target } = play({ dispatches: false });
   await deliver(message({ scheduleKey: KEY, delay: '1' }));
   await clock.advance(1_000);
@@ -245,7 +245,7 @@ test('a republisher without a ledger neither publishes nor dead-letters a messag
   assert.equal(target.published.length, 0);
 });
 
-test('a schedule far ahead is not refused because the clock of stage, sweep and republisher is days ahead', async () => {
+test('a 90-day schedule is delivered even if the process clocks are five days ahead', async () => {
   const { clock, deliver, message, memory, schedules, sweep, published } = play({ skewMs: 5 * 86_400_000 });
   await deliver(message({ scheduleKey: KEY, delay: String(90 * 86_400) }));
   await memory.transact((tx) => schedules.put(tx, 'program', { data: 'P', delay: '90d' }));
@@ -256,7 +256,7 @@ test('a schedule far ahead is not refused because the clock of stage, sweep and 
   assert.deepEqual(published().toSorted(), ['P', 'hello']);
 });
 
-test('a program that commits and dies leaves an entry that the sweep gives a task', async () => {
+test('the sweep creates the task for a schedule whose writer crashed before afterCommit', async () => {
   const { clock, memory, schedules, sweep, published } = play();
   await memory.transact((tx) => schedules.put(tx, KEY, { data: 'P', delay: '5m' }));
   assert.equal((await sweep()).due, 0);
@@ -267,7 +267,7 @@ test('a program that commits and dies leaves an entry that the sweep gives a tas
   assert.deepEqual(published(), ['P']);
 });
 
-test('a program lists what is pending, page by page, and gets one by its key', async () => {
+test('list filters and pages pending schedules, and get returns a schedule by key', async () => {
   const { memory, schedules, clock } = play();
   for (const [key, delay] of [
     ['a/1', '3m'],
@@ -294,7 +294,7 @@ test('a program lists what is pending, page by page, and gets one by its key', a
   await assert.rejects(schedules.list({ before: new Date(NaN) }), refusal('before'));
 });
 
-test('a slot is used once, a key has at most the length of the wire contract, and a message carries no other schedule', async () => {
+test('the schedules API rejects a reused slot, an invalid key and an invalid message', async () => {
   const { memory, schedules, tasks } = play();
   const within = <T>(work: Parameters<typeof memory.transact<T>>[0]) => memory.transact(work);
   await within(async (tx) => {

@@ -1,6 +1,6 @@
 /**
- * The counters' contract in memory and on Firestore: on the local stack's server, and on the one that
- * TEST_FIRESTORE_EMULATOR_HOST names.
+ * Runs the counter contract in memory, on the local Firestore, and on the server in TEST_FIRESTORE_EMULATOR_HOST if it
+ * is set.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -34,7 +34,7 @@ for (const [name, open] of firestoreServers('off')) {
     });
     after(() => opened.close());
 
-    test('20 parallel callers take their numbers in few transactions, without a hole', async () => {
+    test('20 concurrent callers get consecutive numbers from two transactions', async () => {
       const { next } = sequencer(firestoreCounters(opened.firestore));
       const counted = countOperations(opened.firestore);
       const key = randomUUID();
@@ -46,7 +46,7 @@ for (const [name, open] of firestoreServers('off')) {
       assert.deepEqual(counted(), { reads: 2, writes: 2 });
     });
 
-    test('B3: numbers whose reply was lost are not skipped when the repeats meet other publishers', async () => {
+    test("B3: no number is skipped if a commit's reply is lost and its retry is aborted", async () => {
       for (const lostRead of [false, true]) {
         const counters = firestoreCounters(opened.firestore, { maxAttempts: 2 });
         const { next } = sequencer(counters);
@@ -60,7 +60,7 @@ for (const [name, open] of firestoreServers('off')) {
   });
 }
 
-test('a server that is down gives STORE_UNAVAILABLE in time, and works once it is up', async () => {
+test('take times out with STORE_UNAVAILABLE while the server is down, and recovers afterwards', async () => {
   const port = await freePort();
   const firestore = clientOf(`127.0.0.1:${port}`);
   const running: Promise<unknown>[] = [];
@@ -77,19 +77,19 @@ test('a server that is down gives STORE_UNAVAILABLE in time, and works once it i
   const server = await startFirestore({ port, clock: systemClock() });
   const patient = { callTimeout: '30s', transactionTimeout: '60s' } as const;
   await firestoreCounters(firestore, patient).take('other', request);
-  // A client that is closed while it still retries has an unhandled rejection of its own: first it gets its answers.
+  // Closing the client while it still retries causes an unhandled rejection, so let its requests finish first.
   await Promise.allSettled(running);
   await firestore.terminate();
   await server.close();
 });
 
-test('invalid settings are refused by name', async () => {
+test('firestoreCounters rejects an invalid callTimeout and names it in the error', async () => {
   const firestore = clientOf('127.0.0.1:1');
   assert.throws(() => firestoreCounters(firestore, { callTimeout: '1x' as never }), /callTimeout/);
   await firestore.terminate();
 });
 
-/** The first commit is applied and its reply lost, the attempt after it is aborted: at its read, or at its commit. */
+/** Loses the reply to the first commit, and aborts the next attempt at its read or at its commit. */
 function failing(firestore: Firestore, { lostRead }: Readonly<{ lostRead: boolean }>): () => void {
   type Call = (method: string, ...rest: unknown[]) => Promise<unknown>;
   const client = firestore as unknown as Record<'request' | 'requestStream', Call>;

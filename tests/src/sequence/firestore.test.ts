@@ -1,6 +1,4 @@
-/**
- * Contention on a counter in Firestore, with a client whose commits are aborted as often as the test says.
- */
+/** Tests contention on a Firestore counter, with a client whose commits are aborted on demand. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
@@ -28,18 +26,21 @@ before(async () => {
 });
 after(() => close());
 
-/** The texts of the service and of its emulators differ: the test compares the number alone. */
+/** The service and its emulators use different error messages, so only the error code may matter. */
 const TEXTS = ['Too much contention on these documents', 'Aborted due to cross-transaction contention'];
 
 type Refusal = Readonly<{
   code?: number;
-  /** From this commit on they are applied, as when a reply was lost and the client has sent the request again. */
+  /** From this commit on, failed commits are still applied, as when the client resends a request after a lost reply. */
   applied?: number;
-  /** What is aborted after the last of them: one read, or those of a transaction. */
+  /** The reads to abort after the last failed commit: a single read, or the reads of a transaction. */
   blind?: 'read' | 'transaction';
 }>;
 
-/** The next `times` commits are refused (with ABORTED), nothing applied. Answers what was sent, at the end. */
+/**
+ * Fails the next `times` commits, by default with ABORTED. The returned function restores the client and returns the
+ * request counts.
+ */
 function refusing(times: number, { code = 10, applied = Infinity, blind }: Refusal = {}) {
   type Call<First> = (first: First, ...rest: unknown[]) => Promise<unknown>;
   type Work = (transaction: object) => Promise<unknown>;
@@ -74,7 +75,7 @@ function refusing(times: number, { code = 10, applied = Infinity, blind }: Refus
 
 let knowing: CounterStore | undefined;
 
-/** Counters of a process whose transaction was aborted once, so that it knows of other processes. */
+/** Returns a counter store that has seen contention, because one of its transactions was aborted. */
 async function besideOthers(): Promise<CounterStore> {
   if (knowing !== undefined) return knowing;
   knowing = firestoreCounters(firestore);
@@ -84,7 +85,7 @@ async function besideOthers(): Promise<CounterStore> {
   return knowing;
 }
 
-test('B14: four aborted attempts are followed by a fifth that succeeds: the client’s default', async () => {
+test('B14: by default, a number is taken on the fifth attempt after four aborted commits', async () => {
   const { next } = sequencer(firestoreCounters(firestore));
   const key = randomUUID();
   const restore = refusing(4);
@@ -92,7 +93,7 @@ test('B14: four aborted attempts are followed by a fifth that succeeds: the clie
   assert.deepEqual([restore().commits, number], [5, 1]);
 });
 
-test('B14: contention each time is one typed error for every caller that waits, and no number is taken', async () => {
+test('B14: persistent contention fails every waiting caller with SEQUENCE_CONTENTION and uses no number', async () => {
   const { next } = sequencer(firestoreCounters(firestore, { maxAttempts: 2 }));
   const key = randomUUID();
   const restore = refusing(Infinity);
@@ -105,7 +106,7 @@ test('B14: contention each time is one typed error for every caller that waits, 
   assert.equal((await next(key)).number, 1);
 });
 
-test('B14: a process that has met no contention takes its numbers in transactions', async () => {
+test('B14: a process that has seen no contention takes numbers in transactions', async () => {
   const { next } = sequencer(firestoreCounters(firestore));
   const key = randomUUID();
   const restore = refusing(0);
@@ -113,7 +114,7 @@ test('B14: a process that has met no contention takes its numbers in transaction
   assert.deepEqual(restore(), { commits: 2, transactions: 2 });
 });
 
-test('B14: once a transaction was aborted, numbers are taken without locks: a read and a write', async () => {
+test('B14: after an aborted transaction, numbers are taken with a conditional write instead', async () => {
   const { next } = sequencer(await besideOthers());
   const key = randomUUID();
   const restore = refusing(0);
@@ -121,7 +122,7 @@ test('B14: once a transaction was aborted, numbers are taken without locks: a re
   assert.deepEqual(restore(), { commits: 2, transactions: 0 });
 });
 
-test('B14: the request that comes second tries again at once, and in the end in a transaction, for which the others wait', async () => {
+test('B14: a conditional write is retried, and falls back to a transaction after ten conflicts', async () => {
   const { next } = sequencer(await besideOthers());
   const key = randomUUID();
   await next(key);
@@ -149,12 +150,12 @@ for (const [blind, times, transactions] of [
   ['read', 1, 0],
   ['transaction', 10, 1],
 ] as const) {
-  test(`B3: a conditional write that was applied takes its numbers once, where the next ${blind} is aborted`, async () => {
+  test(`B3: an applied conditional write takes its numbers once, even if the next ${blind} is aborted`, async () => {
     const { next } = sequencer(await besideOthers());
     const key = randomUUID();
     await next(key);
     const restore = refusing(times, { code: 9, applied: times, blind });
-    // This is not contention in which no number was taken: the same request is made again.
+    // The write may have taken a number, so the same request is repeated instead of reporting contention.
     const number = await next(key).then(
       (numbered) => numbered.number,
       (error: unknown) => codeOf(error),
@@ -164,7 +165,7 @@ for (const [blind, times, transactions] of [
   });
 }
 
-test('B14: processes without locks and publishers with transactions share a counter without a hole', async () => {
+test('B14: conditional writes and transactions share a counter without gaps', async () => {
   const alone = await besideOthers();
   const stores = [alone, alone, firestoreCounters(firestore)];
   const key = randomUUID();
@@ -181,11 +182,11 @@ test('B14: processes without locks and publishers with transactions share a coun
   );
 });
 
-test('a publisher in another language writes the fields of the contract and leaves the others: no number is lost', async () => {
+test('no number is lost if a publisher in another language updates only the documented fields', async () => {
   const { next } = sequencer(firestoreCounters(firestore));
   const key = 'orders';
   const { number, epoch } = await next(key);
-  // SHA-256 of "6:orders", as the wire contract has it.
+  // The document ID is the SHA-256 of "6:orders", as the wire contract specifies.
   const document = firestore.doc('pubsub-guarantees-counters/1rP9yQe773Zy6CVnlaSRDY5nkCyTcPh2iF6aSWknyTU');
   const taken = await firestore.runTransaction(async (transaction) => {
     const counter = await transaction.get(document);

@@ -1,14 +1,14 @@
 /**
- * A clock for a local server whose leases must not end because the test's process got no processor: its time passes only
- * while this process works. Client and server are both in this process, so what one of them misses the other does too.
+ * A clock for a local server that advances only while this process is running, so that leases do not expire when the
+ * process is starved of CPU. The client and the server share the process, so they stall together.
  */
 import type { Clock } from 'pubsub-guarantees-emulator';
 
 const TICK_MS = 10;
-/** What passes at most from one tick to the next. */
+/** The maximum time that can pass between two ticks. */
 const LONGEST_TICK_MS = 50;
 
-/** `close` stops the ticks; the clock stands then. */
+/** `close` stops the background ticks. */
 export function awake(clock: Clock): Clock & Readonly<{ close(): void }> {
   const start = clock.now();
   let [last, passed] = [start, 0];

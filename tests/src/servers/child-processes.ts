@@ -1,11 +1,10 @@
-/**
- * Processes that a test starts and kills.
- */
+/** Helpers for child processes that a test starts and kills. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 
 /**
- * Its next line. Rejects when the process ends without one, so that a process that cannot start fails the test at once.
+ * Waits for the child's next IPC message. Rejects if the child exits first, so that a failed start fails the test
+ * immediately.
  */
 export async function heard(child: ChildProcess): Promise<unknown> {
   const ended = async (): Promise<never> => {
@@ -15,7 +14,7 @@ export async function heard(child: ChildProcess): Promise<unknown> {
   return Promise.race([once(child, 'message'), ended()]);
 }
 
-/** SIGKILL, and resolves when it is gone. */
+/** Kills the child with SIGKILL and waits for it to exit. */
 export async function end(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exited = once(child, 'exit');

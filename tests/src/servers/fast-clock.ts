@@ -1,9 +1,7 @@
-/**
- * A clock for a local server whose deadlines a test waits for in real time: its time passes so much faster.
- */
+/** An accelerated clock for a local server, which shortens the deadlines that a test waits for in real time. */
 import type { Clock } from 'pubsub-guarantees-emulator';
 
-/** Its wall clock runs ahead of the machine's: for servers whose times no test compares with others. */
+/** The clock runs ahead of the system clock, so do not compare its times with times from other sources. */
 export function fastClock(clock: Clock, times: number): Clock {
   const start = clock.now();
   return {

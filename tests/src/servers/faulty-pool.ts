@@ -1,13 +1,15 @@
 /**
- * A pool of `pg` whose connections break where a test wants it: before a statement is sent, or after it was applied and
- * before its answer is read. What the server does is real in both.
+ * A `pg` pool whose connections break at chosen statements, either before the statement is sent or after it is applied.
+ * The server is real in both cases.
  */
 import type pg from 'pg';
 
-/** `lost`: it is not sent. A function is waited for before it is sent. */
+/** `lost` means that the statement is not sent. A function is awaited before the statement is sent. */
 type PostgresFault = 'lost' | 'reply lost' | (() => Promise<void>);
 
-/** By the first word of a statement, for each time that it comes; after the last one, and without one, nothing fails. */
+/**
+ * Faults keyed by a statement's first word, with one entry for each occurrence. Statements without an entry succeed.
+ */
 export type PostgresFaults = Readonly<Record<string, readonly (PostgresFault | undefined)[]>>;
 
 export function faultyPool(pool: pg.Pool, faults: PostgresFaults = {}): pg.Pool {
@@ -20,7 +22,7 @@ export function faultyPool(pool: pg.Pool, faults: PostgresFaults = {}): pg.Pool 
   });
 }
 
-/** Each statement of each connection asks what becomes of it. */
+/** Wraps the pool so that `faultOf` chooses the fault for each statement. */
 function through(pool: pg.Pool, faultOf: (text: string) => PostgresFault | undefined): pg.Pool {
   const connect = async (): Promise<pg.PoolClient> => {
     const client = await pool.connect();

@@ -1,5 +1,6 @@
 /**
- * Hooks into the client's two kinds of requests: to count what is billed, to see what is asked for, and to lose replies.
+ * Hooks into the Firestore client's unary and streaming requests to count billed operations, record queries and lose
+ * replies.
  */
 import { type Duplex, Transform } from 'node:stream';
 import type { Firestore } from '@google-cloud/firestore';
@@ -7,7 +8,10 @@ import type { Firestore } from '@google-cloud/firestore';
 type Call = (method: string, ...rest: unknown[]) => Promise<unknown>;
 type Client = Record<'request' | 'requestStream', Call>;
 
-/** Documents read (a query at least one) and written. A query that finds something is counted by its limit of one. */
+/**
+ * Counts the documents that are read and written. A query counts as one read, which is exact for queries with a limit
+ * of one.
+ */
 export function countOperations(firestore: Firestore): () => { reads: number; writes: number } {
   const client = firestore as unknown as Client;
   const { request, requestStream } = client;
@@ -27,7 +31,7 @@ export function countOperations(firestore: Firestore): () => { reads: number; wr
   };
 }
 
-/** Every read and query that the client sends from now on. Each settles when the client has ceased to repeat it. */
+/** Records every read and query from now on. Each promise settles when the client stops retrying the request. */
 export function followReads(firestore: Firestore): readonly Promise<unknown>[] {
   const client = firestore as unknown as Client;
   const { requestStream } = client;
@@ -40,7 +44,7 @@ export function followReads(firestore: Firestore): readonly Promise<unknown>[] {
   return sent;
 }
 
-/** Names of the fields that each query asks for, sorted: undefined where it asks for whole documents. */
+/** Records the sorted fields that each query selects. `undefined` means whole documents. */
 export function watchSelected(firestore: Firestore): () => readonly (readonly string[] | undefined)[] {
   const client = firestore as unknown as Client;
   const { requestStream } = client;
@@ -58,7 +62,7 @@ export function watchSelected(firestore: Firestore): () => readonly (readonly st
   };
 }
 
-/** The n-th request of this kind from now on is applied, and the caller is told that no server answers. */
+/** Applies the n-th request of this method from now, and then fails it with UNAVAILABLE. */
 export function loseReply(firestore: Firestore, lost: string, nth: number): () => void {
   const client = firestore as unknown as Client;
   const { request } = client;
@@ -72,8 +76,9 @@ export function loseReply(firestore: Firestore, lost: string, nth: number): () =
 }
 
 /**
- * Ends every query stream with UNAVAILABLE after its first document, so that the client resumes it from that document.
- * Resumed queries and those in transactions, which the client never resumes, stay whole. Returns a count of the breaks.
+ * Ends every query stream with UNAVAILABLE after its first document, so that the client resumes from that document.
+ * Resumed queries are not broken, and neither are queries in transactions, which the client never resumes. Returns a
+ * function that counts the breaks.
  */
 export function breakQueryStreams(firestore: Firestore): () => number {
   const client = firestore as unknown as Client;

@@ -102,7 +102,7 @@ let prefixes = 0;
 
 recordsContract(NAME, () => firestoreRecords(shared.firestore, `desk-${(prefixes += 1)}`, systemClock()));
 
-// Only older clients lose the limit, so this test matters in `npm run test:oldest`.
+// Only older clients lose the query limit when they resume, so this test matters in `npm run test:oldest`.
 test('a page keeps its size if the query stream breaks after its last document', async () => {
   const records = firestoreRecords(shared.firestore, 'desk-pages', systemClock());
   await records.commit(
@@ -140,7 +140,7 @@ test('format 1 documents are detected and upgraded', async (t) => {
   assert.deepEqual(await unmigrated(), [false, false, false]);
 });
 
-test('selectFields adds the fields of orders and inequality filters, and no others', async () => {
+test('selectFields also selects the fields that an inequality filter needs, and no others', async () => {
   const collection = shared.firestore.collection('projected');
   for (const n of [1, 2]) await collection.doc(`d${n}`).set({ a: n, b: { c: n }, wanted: 'x', large: 'y' });
   const { docs } = await selectFields(collection.where('b.c', '>', 0), 'wanted').get();
@@ -150,7 +150,7 @@ test('selectFields adds the fields of orders and inequality filters, and no othe
   );
 });
 
-test('no adapter calls select() or data() directly', () => {
+test('no Firestore adapter calls select() or data() directly', () => {
   const cwd = fileURLToPath(new URL('../../../shared/src/', import.meta.url));
   const callers = globSync('**/*.ts', { cwd }).filter((path) => {
     const source = readFileSync(`${cwd}${path}`, 'utf8');

@@ -1,5 +1,6 @@
 /**
- * The Firestore servers that the tests run on: the local stack's, and the one that TEST_FIRESTORE_EMULATOR_HOST names.
+ * The Firestore servers for tests: the local stack's server, and the server in TEST_FIRESTORE_EMULATOR_HOST if it is
+ * set.
  */
 import assert from 'node:assert/strict';
 import { Firestore, type Settings } from '@google-cloud/firestore';
@@ -8,14 +9,14 @@ import { systemClock } from '#shared/core/clock.ts';
 
 export type OpenedFirestore = Readonly<{ firestore: Firestore; close(): Promise<void> }>;
 
-/** Keeps the client from looking for a metadata server. */
+/** Creates a client that does not probe for a metadata server. */
 export function clientOf(address: string, settings: Settings = {}): Firestore {
   process.env['METADATA_SERVER_DETECTION'] ??= 'none';
   const [host = '', port] = address.split(':');
   return new Firestore({ projectId: 'test-project', host, port: Number(port), ssl: false, ...settings });
 }
 
-/** With `enforce` every query must do with the indexes that Firestore makes by itself. */
+/** With `enforce`, queries may use only Firestore's automatic indexes. */
 type Indexes = 'off' | 'enforce';
 
 export async function onLocalStack(indexes: Indexes, settings?: Settings): Promise<OpenedFirestore> {
@@ -34,7 +35,7 @@ export async function onLocalStack(indexes: Indexes, settings?: Settings): Promi
   return { firestore, close };
 }
 
-/** Each with its name. */
+/** Returns each server's name and a function that opens it. */
 export function firestoreServers(indexes: Indexes): readonly [string, () => Promise<OpenedFirestore>][] {
   const local: [string, () => Promise<OpenedFirestore>] = [
     'Firestore of the local stack',

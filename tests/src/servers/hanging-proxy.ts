@@ -1,12 +1,12 @@
-/**
- * A network between a client and a server on this machine, which can drop the server's answers.
- */
+/** A local TCP proxy that can drop the server's responses. */
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { once } from 'node:events';
 
 export type HangingProxy = Readonly<{
   port: number;
-  /** From now on requests arrive and answers do not, on the connections that there are; new ones are as they should be. */
+  /**
+   * Drops all further responses on the open connections, while requests still arrive. New connections work normally.
+   */
   hang(): void;
   close(): Promise<void>;
 }>;

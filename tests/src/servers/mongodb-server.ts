@@ -1,6 +1,4 @@
-/**
- * A real MongoDB for a test. Each server has a free port of the loopback interface and a folder of its own.
- */
+/** Starts a real MongoDB for a test. Each server has its own loopback port and data folder. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,10 +8,10 @@ import { freePort, until } from 'pubsub-guarantees-emulator';
 import { kill } from './kill.ts';
 
 export type RunningMongodb = Readonly<{
-  /** Of the first member. */
+  /** The port of the first member. */
   port: number;
   url: string;
-  /** SIGKILL for the primary. Of several members, another one is the primary when this resolves. */
+  /** Kills the primary with SIGKILL. With several members, resolves after a new primary is elected. */
   kill(): Promise<void>;
   /** Starts the killed member again on the same data and port, and resolves when the set has a primary. */
   restart(): Promise<void>;
@@ -28,7 +26,7 @@ export const mongodbUrl = (port: number): string => `mongodb://127.0.0.1:${port}
 /** A fifth of the default, so that a test waits less for a failover. */
 const ELECTIONS = { electionTimeoutMillis: 2_000, heartbeatIntervalMillis: 400 };
 
-/** A replica set of `size` members. */
+/** Starts a replica set of `size` members. */
 export async function startMongodb(flags: readonly string[] = [], size = 1): Promise<RunningMongodb> {
   const servers: Awaited<ReturnType<typeof startMongod>>[] = [];
   const close = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.close())));
@@ -65,7 +63,7 @@ export async function startMongodb(flags: readonly string[] = [], size = 1): Pro
   }
 }
 
-/** One server, which is a standalone one unless `flags` name a replica set. */
+/** Starts one server. It is standalone unless `flags` name a replica set. */
 export async function startMongod(flags: readonly string[] = []) {
   const directory = await mkdtemp(join(tmpdir(), 'mongodb-'));
   const port = await freePort();
@@ -79,7 +77,7 @@ export async function startMongod(flags: readonly string[] = []) {
     '--setParameter=diagnosticDataCollectionEnabled=false',
     ...flags,
   ];
-  /** Undefined while the server does not answer. */
+  /** Resolves to undefined if the server does not respond. */
   const hello = () => ask(url, { hello: 1 }, 1_000).catch(() => undefined);
   const start = async (): Promise<ChildProcess> => {
     const child = spawn('mongod', all, { stdio: 'ignore' });

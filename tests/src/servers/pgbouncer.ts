@@ -11,13 +11,13 @@ import { kill } from './kill.ts';
 
 export type RunningPgbouncer = Readonly<{ config: RunningPostgres['config']; close(): Promise<void> }>;
 
-/** Debian puts it where only root's PATH looks. */
+/** Debian installs PgBouncer in /usr/sbin, which is only on root's PATH. */
 const PROGRAMS = ['pgbouncer', '/usr/sbin/pgbouncer'];
 
 export const pgbouncerProgram = (): string | undefined =>
   PROGRAMS.find((program) => spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0);
 
-/** `size` connections to the server, whatever number of clients. */
+/** `size` is the number of server connections, regardless of the number of clients. */
 export async function startPgbouncer(
   program: string,
   { config }: RunningPostgres,

@@ -1,2 +1,5 @@
-/** A real Postgres for a test: that of the local stack's workspace, which the examples and benchmarks use as well. */
+/**
+ * Starts a real Postgres for a test. The code is in the emulator workspace, because the examples and benchmarks also
+ * use it.
+ */
 export { postgresBinaries, type RunningPostgres, startPostgres } from 'pubsub-guarantees-emulator';

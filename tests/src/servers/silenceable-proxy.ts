@@ -23,7 +23,7 @@ export async function startSilenceableProxy(t: TestContext, port: number) {
       isAcceptingSilently = true;
       for (const socket of pairs.flat()) socket.unpipe();
     },
-    /** Only new connections work again. */
+    /** Lets new connections work again. Silenced connections stay silent. */
     recover: () => void (isAcceptingSilently = false),
   };
 }

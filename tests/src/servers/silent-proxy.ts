@@ -1,6 +1,6 @@
 /**
- * A TCP proxy on this machine whose connections can go silent, as when a network drops all packets. Neither side of a
- * silent connection receives data or a FIN, so each must give up by itself.
+ * A local TCP proxy whose connections can go silent, as when a network drops all packets. Neither side of a silent
+ * connection receives data or a FIN, so each side must time out.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

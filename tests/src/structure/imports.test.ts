@@ -98,7 +98,7 @@ test('no folders of shared/src import each other in a cycle', () => {
   assert.deepEqual(cyclesOf(folders), []);
 });
 
-test('no import in shared/src points up a layer', () => {
+test('no file in shared/src imports from a higher layer', () => {
   assert.deepEqual(findUpwardImports(readGraph('shared/src')), []);
 });
 

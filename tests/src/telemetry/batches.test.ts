@@ -14,7 +14,7 @@ import { registerSdk } from './sdk.ts';
 
 const traceOf = (number: number): string => String(number).repeat(32);
 
-test('delivered and held messages of one request each have a send span in their own trace', async (t) => {
+test('messages that share a Publish request each have a send span in their own trace', async (t) => {
   const sdk = registerSdk();
   t.after(sdk.close);
   const clock = virtualClock();

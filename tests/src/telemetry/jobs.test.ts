@@ -1,4 +1,4 @@
-/** What is measured of jobs: what became of enqueues and runs, how long they waited, and both thresholds as gauges. */
+/** Tests job telemetry: enqueue and run results, wait times, the two health gauges and traces. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { trace } from '@opentelemetry/api';
@@ -14,7 +14,7 @@ import { registerSdk } from './sdk.ts';
 
 const NAME = 'pubsub_guarantees.';
 
-test('enqueues, runs and rescues of jobs are counted, and the gauges say what health judges by', async (t) => {
+test('job metrics count enqueues, runs and rescues, and the gauges match health()', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const clock = virtualClock();
@@ -27,7 +27,7 @@ test('enqueues, runs and rescues of jobs are counted, and the gauges say what he
     { ...base, payload: 'other', key: 'a' },
     { ...base, payload: 'bad' },
   ]);
-  // A claim whose process dies.
+  // Simulates a worker that crashes after its claim.
   const claim = { roles: [{ role: 'r', leaseMs: 1_000 }], limit: 1, suspect: true, ageingMs: 60_000 };
   await store.exchange('dead', 1, { renew: [], settle: [], claim });
   await clock.advance(10_000);
@@ -42,7 +42,7 @@ test('enqueues, runs and rescues of jobs are counted, and the gauges say what he
   const running = worker(store, { r: { runTimeout: '1m', handle } }, options);
   await clock.advance(20_000);
 
-  /** Each as its attributes and its value. */
+  /** Returns a metric's values, keyed by their formatted attributes. */
   const points = async (name: string): Promise<Readonly<Record<string, number>>> => {
     const found = await sdk.points(`${NAME}${name}`);
     return Object.fromEntries(
@@ -79,7 +79,7 @@ test('enqueues, runs and rescues of jobs are counted, and the gauges say what he
   await running.stop();
 });
 
-test('a worker asks the store for the gauges only where an SDK measures', async () => {
+test('a worker does not query the store for gauges if no SDK is registered', async () => {
   const clock = virtualClock();
   const asked: string[] = [];
   const store = memoryJobs({
@@ -96,7 +96,7 @@ test('a worker asks the store for the gauges only where an SDK measures', async 
   await running.stop();
 });
 
-test('one trace goes from the enqueue through each run to the next job and to what a job publishes', async (t) => {
+test("one trace links the enqueue, each run, the next job and the job's published messages", async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const clock = virtualClock();

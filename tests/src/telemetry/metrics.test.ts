@@ -45,7 +45,7 @@ function setUp(
   return { sdk, clock, run, values };
 }
 
-test('outcomes are counted by stage, kind and reason; calls of the store and handlers are timed', async (t) => {
+test('dedup metrics count outcomes by reason and time the store calls and the handler', async (t) => {
   const { sdk, clock, run, values } = setUp(t);
   const slow: Handler = async () => sleep(clock, 2_000).then(() => ack());
   await clock.until(run(slow, 'a'));
@@ -83,7 +83,7 @@ test('outcomes are counted by stage, kind and reason; calls of the store and han
   );
 });
 
-test('waiting for a claim in progress elsewhere is timed by how it ended', async (t) => {
+test('the wait for a claim in progress elsewhere is timed and labelled with its result', async (t) => {
   const { sdk, clock, run } = setUp(t);
   const first = gate();
   const running = run(() => first.opened.then(() => ack()), 'a');
@@ -97,7 +97,7 @@ test('waiting for a claim in progress elsewhere is timed by how it ended', async
   assert.ok(wait.sum >= 5 && wait.sum < 8, `${wait.sum} s`);
 });
 
-test('a lost lease, the recovery after it, and work that may be done twice are counted', async (t) => {
+test('metrics count a lost lease, its recovery and the possible duplicate', async (t) => {
   let isDown = false;
   const { clock, run, values } = setUp(t, { lease: '1s' }, (store) => ({
     ...store,
@@ -129,7 +129,7 @@ test('a lost lease, the recovery after it, and work that may be done twice are c
   );
 });
 
-test('conflicts, unrecognised records and a store that is down are counted, and what runs without the guarantee', async (t) => {
+test('metrics count conflicts, unrecognised records and store outages as possible duplicates', async (t) => {
   const unrecognised = { kind: 'unrecognised', what: 'another form' } as const;
   const options = { onConflict: 'process', onStoreUnavailable: 'process' } as const;
   const { run, values } = setUp(t, options, (store) => ({
@@ -159,7 +159,7 @@ test('conflicts, unrecognised records and a store that is down are counted, and 
   );
 });
 
-test('in order: held messages, gaps and failures of the next message are counted', async (t) => {
+test('ordering metrics count held messages, gaps and failures of the next message', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const clock = virtualClock();
@@ -175,7 +175,7 @@ test('in order: held messages, gaps and failures of the next message are counted
   fail.now = true;
   await chain(message('3'), aContext(clock));
   const [gaps] = await sdk.points('pubsub_guarantees.gaps');
-  // 1 was missing when 2 came, and 3 when 2 had run.
+  // Two gaps: message 1 was missing when 2 arrived, and 3 was missing after 2 had run.
   assert.deepEqual([gaps?.attributes, gaps?.value], [consumer, 2]);
   const [failures] = await sdk.points('pubsub_guarantees.next_message.failures');
   assert.deepEqual(failures?.attributes, { ...consumer, 'pubsub_guarantees.reason': 'RangeError' });
@@ -189,7 +189,7 @@ test('in order: held messages, gaps and failures of the next message are counted
   );
 });
 
-test('no key, message ID or dedupId stands in an attribute of any metric', async (t) => {
+test('no metric attribute contains a key, message ID or dedupId', async (t) => {
   const { sdk, clock, run } = setUp(t);
   for (let index = 0; index < 20; index += 1) await run(async () => ack(), `secret-${index}`);
   const options = {
@@ -212,7 +212,7 @@ test('no key, message ID or dedupId stands in an attribute of any metric', async
   });
 });
 
-test('an SDK that fails in every call changes no outcome, and work runs once', async (t) => {
+test('an SDK that throws on every call changes no outcome, and the handler runs once', async (t) => {
   const broken: unknown = new Proxy(() => {}, {
     get: () => broken,
     apply: () => {
@@ -240,7 +240,10 @@ test('an SDK that fails in every call changes no outcome, and work runs once', a
   assert.equal(runs, 1);
 });
 
-/** Its providers answer; everything that they make throws. `with` runs the work and then throws. */
+/**
+ * Registers an SDK whose providers work but whose spans and instruments throw. Its context manager throws, after
+ * running the work if `runsWork` is true.
+ */
 function brokenInside(t: TestContext, runsWork: boolean): Readonly<{ thrown(): number }> {
   let thrown = 0;
   const fail = (): never => {
@@ -274,7 +277,7 @@ function brokenInside(t: TestContext, runsWork: boolean): Readonly<{ thrown(): n
 
 for (const runsWork of [true, false]) {
   const when = runsWork ? 'after' : 'before';
-  test(`spans, instruments and a context manager that fail (${when} the work) change no outcome`, async (t) => {
+  test(`telemetry that throws ${when} the handler runs changes no outcome`, async (t) => {
     const { thrown } = brokenInside(t, runsWork);
     const clock = virtualClock();
     let runs = 0;

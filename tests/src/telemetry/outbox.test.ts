@@ -34,7 +34,7 @@ test('callers that share a commit each keep their own trace', async (t) => {
   );
 });
 
-test('a message that exactly fits a row or the size limit is stored without the trace context', (t) => {
+test('the trace context is omitted if it would push a message over the row or size limit', (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const limits = { maxMessageBytes: 1e6, maxBytes: 1e6, project: 'p', nowMs: 0 };

@@ -13,7 +13,7 @@ import { registerSdk } from './sdk.ts';
 const [binaries] = postgresBinaries();
 const skip = !binaries && 'no postgres on this machine';
 
-test('a row keeps the trace of its request, and a repeat from another trace adds nothing', {
+test("an outbox row keeps its request's trace, even if the call is repeated in another trace", {
   skip,
 }, async (t) => {
   assert.ok(binaries !== undefined);

@@ -1,6 +1,6 @@
 /**
- * What is seen of sagas: one trace from the message that starts one to its end, over orchestrator, participants, a repeat
- * and a timer; metrics that count each instance once; and the lines of an end.
+ * Tests saga telemetry: a single trace from start to end, metrics that count each instance once, and the log lines for
+ * a saga's end.
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
@@ -33,7 +33,10 @@ const trip = defineSaga<{ id: string }>('trip', { version: 1 })
   .compensable('hotel', { ...asked, topic: 'hotels', undo: () => ({}) })
   .retriable('letter', { ...asked, topic: 'letters' });
 
-/** An orchestrator behind its delay stage, two participants, and a topic each; what is published waits to be delivered. */
+/**
+ * Sets up an orchestrator with its delay middleware and two participants, each with a topic. Published messages wait
+ * until the test delivers them.
+ */
 function world(t: TestContext) {
   const sdk = registerSdk();
   t.after(() => sdk.close());
@@ -95,7 +98,7 @@ function world(t: TestContext) {
   const flow = async (): Promise<void> => {
     while (posted.length > 0) await next();
   };
-  /** Every timer that is due comes back through the republisher. */
+  /** Advances time and sends every due timer through the republisher. */
   const later = async (milliseconds: number): Promise<void> => {
     await ground.pass(milliseconds);
     const due = tasks.created.filter((task) => !run.has(task) && task.scheduleTimeMs <= clock.now());
@@ -112,7 +115,7 @@ function world(t: TestContext) {
     start,
     flow,
     later,
-    /** Runs a saga to its end. The reply to its first command is lost, so that its timer has the command sent again. */
+    /** Runs a saga to completion. The reply to its first command is lost, so its timer resends the command. */
     completedAgain: async (id: string): Promise<void> => {
       start(id);
       for (const _ of ['the start', 'the command', 'the timer']) await next();
@@ -137,7 +140,7 @@ function world(t: TestContext) {
   };
 }
 
-test('a saga is one trace from its start to its end, over orchestrator, participants, a timer and a repeat', async (t) => {
+test('a saga has one trace across the orchestrator, participants, a timer and a resent command', async (t) => {
   const { sdk, completedAgain, lines } = world(t);
   await completedAgain('t1');
 
@@ -180,7 +183,7 @@ test('a saga is one trace from its start to its end, over orchestrator, particip
   }
 });
 
-test('instances that start, end and are parked are counted once each, and commands as the first or again', async (t) => {
+test('saga metrics count each started, ended and parked instance once, and count resent commands', async (t) => {
   const { start, completedAgain, later, flow, refusing, values, sweep, clock, lines } = world(t);
   await completedAgain('completed');
 

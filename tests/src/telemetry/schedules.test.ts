@@ -4,7 +4,7 @@ import { PermanentError } from '#shared/core/errors.ts';
 import { play, type PlayOptions, reasonOf } from '../schedules/play.ts';
 import { registerSdk } from './sdk.ts';
 
-/** All parts around one ledger, and how often each answer was counted, by its consumer. */
+/** Creates the schedule fixture. `counted` returns the schedule metric's counts by consumer and result. */
 function setUp(t: TestContext, options: PlayOptions = {}) {
   const sdk = registerSdk();
   t.after(() => sdk.close());
@@ -34,7 +34,7 @@ function setUp(t: TestContext, options: PlayOptions = {}) {
   return { ...stage, program, counted };
 }
 
-test('what becomes of schedules that messages ask for is counted, and what the republisher makes of their tasks', async (t) => {
+test('the schedules metric counts the results of schedule messages and of their tasks', async (t) => {
   const { clock, deliver, message, counted } = setUp(t);
   const older = message({ scheduleKey: 'k', delay: '60' });
   await clock.advance(1_000);
@@ -57,7 +57,7 @@ test('what becomes of schedules that messages ask for is counted, and what the r
   });
 });
 
-test('what becomes of schedules that programs ask for is counted', async (t) => {
+test('the schedules metric counts the results of put and cancel', async (t) => {
   const { clock, program, counted } = setUp(t);
   const answers = [await program('put', 'withdrawn'), await program('cancel', 'withdrawn')];
   answers.push(await program('put', 'late'));
@@ -73,7 +73,7 @@ test('what becomes of schedules that programs ask for is counted', async (t) => 
   });
 });
 
-test('schedules that the queue refuses are counted once each, in a delivery, after a commit and in a sweep', async (t) => {
+test('a rejected task is counted once, whether in a delivery, in afterCommit or in a sweep', async (t) => {
   const { clock, deliver, memory, message, program, schedules, sweep, counted } = setUp(t, {
     wrapQueue: (tasks) => ({
       ...tasks,
@@ -91,7 +91,7 @@ test('schedules that the queue refuses are counted once each, in a delivery, aft
   assert.deepEqual(await counted(), { 'delay refused': 3, 'delay scheduled': 1 });
 });
 
-test('tasks that the sweep puts back are counted', async (t) => {
+test('a task that the sweep recreates is counted as recovered', async (t) => {
   let isLosing = true;
   const { clock, deliver, message, sweep, counted } = setUp(t, {
     wrapQueue: (tasks) => ({
@@ -111,7 +111,7 @@ test('tasks that the sweep puts back are counted', async (t) => {
   });
 });
 
-test('an entry whose message the republisher makes a dead letter is counted', async (t) => {
+test('a schedule that the republisher dead-letters is counted as deadLettered', async (t) => {
   const { clock, deliver, message, target, dead, counted } = setUp(t);
   Object.assign(target, { publish: () => Promise.reject(new PermanentError('TOPIC_MISSING', 'gone')) });
   await deliver(message({ scheduleKey: 'k', delay: '60' }));

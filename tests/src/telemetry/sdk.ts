@@ -1,6 +1,6 @@
 /**
- * An SDK of OpenTelemetry that keeps everything in memory, registered as a user's would be. One for each test process
- * at a time: the API's registrations are global.
+ * An in-memory OpenTelemetry SDK, registered in the same way as a user's SDK. Only one can be active in a process,
+ * because registrations are global.
  */
 import { context, metrics, type Attributes, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';

@@ -80,7 +80,7 @@ const named = (name: string): ReadableSpan => {
 const parentOf = (span: ReadableSpan): string | undefined => span.parentSpanContext?.spanId;
 const idOf = (span: ReadableSpan): string => span.spanContext().spanId;
 
-test('a push through the endpoint is one trace: publisher, delivery, once, send, and the attribute of what is forwarded', async () => {
+test("a push continues the publisher's trace through delivery, dedup and the forwarded message", async () => {
   const { endpoint, publisher } = setUp(({ publisher, claims, clock }) =>
     compose(forward(TOPIC), [
       deadLettering(publisher, 'dead'),
@@ -113,7 +113,7 @@ test('a push through the endpoint is one trace: publisher, delivery, once, send,
   });
 });
 
-test('the attribute of Google’s client is the parent and is never forwarded', async () => {
+test('googclient_traceparent is used as the parent span and is not forwarded', async () => {
   const { endpoint, publisher } = setUp(({ publisher }) => compose(forward(TOPIC), [publishing(publisher)]));
   await endpoint(push({ googclient_traceparent: PARENT }));
   const { attributes } = publisher.published[0]!;
@@ -124,7 +124,7 @@ test('the attribute of Google’s client is the parent and is never forwarded', 
   assert.equal(attributes['traceparent'], `00-${TRACE}-${idOf(named('send out'))}-01`);
 });
 
-test('without trace context the delivery begins a trace; a span around the request becomes a link otherwise', async () => {
+test("a delivery starts a trace without a traceparent, and otherwise links to the request's span", async () => {
   const { endpoint } = setUp(() => async () => ack());
   await endpoint(push({}));
   assert.equal(parentOf(named('process orders')), undefined);
@@ -139,7 +139,7 @@ test('without trace context the delivery begins a trace; a span around the reque
   );
 });
 
-test('a delay is one trace: through the task to the republisher and to what it publishes', async () => {
+test('a delayed message keeps its trace through the task, the republisher and the publish', async () => {
   const { endpoint, publisher, tasks, clock } = setUp(({ tasks, clock }) =>
     compose(async () => ack(), [delay(tasks, { clock, topic: TOPIC })]),
   );
@@ -156,7 +156,7 @@ test('a delay is one trace: through the task to the republisher and to what it p
   assert.equal(publisher.published[0]!.attributes['traceparent'], `00-${TRACE}-${idOf(send)}-01`);
 });
 
-test('the trace never makes a task too large', async () => {
+test('the trace context is omitted if it would make a task too large', async () => {
   const { endpoint, tasks } = setUp(({ tasks, clock }) =>
     compose(async () => ack(), [delay(tasks, { clock, topic: TOPIC, maxTaskBytes: 1_000 })]),
   );
@@ -197,7 +197,7 @@ test('P14: a held message continues its own trace and links to the delivery that
   );
 });
 
-test('a line in the log names its trace, and an unexpected failure its stack', async () => {
+test('log lines include their trace, and an unexpected failure also logs its stack trace', async () => {
   const { endpoint, lines } = setUp(() => async (_message, { log }) => {
     log.info('at work', { step: 1 });
     throw new TypeError('oops');

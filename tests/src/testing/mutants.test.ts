@@ -1,6 +1,6 @@
 /**
- * Each mutant of the four simulations is caught by the test kit in the case that is named here, or `MISSED` says
- * why not. The deep suite lets the search find a case by itself.
+ * The test kit must detect each mutant of the four simulations with the fault case listed here, or `MISSED` must give a
+ * reason. The deep suite also requires the search to find a case.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -8,7 +8,7 @@ import { parseCase } from '#shared/testing/explore/case-name.ts';
 import { replay, search } from '#shared/testing/explore/search.ts';
 import { CAPABILITIES } from './mutants.ts';
 
-/** The promise that breaks, and a case in which it does. */
+/** For each mutant, the invariant that it breaks and a fault case that shows it. */
 const CAUGHT: Readonly<Record<string, readonly [promise: string, name: string]>> = {
   'mark first': ['what is recorded as done does not run again', 'none'],
   'mark last': ['two processes never hold the lease of one message', 'card.charge#1=duplicate'],
@@ -75,9 +75,10 @@ const CAUGHT: Readonly<Record<string, readonly [promise: string, name: string]>>
 
 const isDeep = Number(process.env['TEST_SCHEDULES'] ?? 0) >= 3_000;
 
-// Planted faults need no stack traces.
+// Injected faults need no stack traces.
 Error.stackTraceLimit = 0;
-// Before the first test: from then on node:test follows every promise, which takes longer than the searches.
+// The searches run before the first test. After that, node:test tracks every promise, which takes longer than the
+// searches.
 const searches = new Map<object, Promise<unknown>>();
 for (const { asBuilt, mutants } of Object.values(CAPABILITIES)) {
   const caught = mutants
@@ -94,7 +95,7 @@ for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
   for (const { name, level } of mutants) {
     const [promise, caseName] = CAUGHT[name] ?? [];
     if (caseName === undefined) continue;
-    test(`${capability}: "${name}" breaks "${promise}" in ${caseName}, and the library does not`, async () => {
+    test(`${capability}: the mutant "${name}" breaks "${promise}" with the faults ${caseName}`, async () => {
       const faults = parseCase('case', caseName);
       const { failure } = await replay(level, faults);
       assert.equal(failure?.invariant, promise, failure?.message);
@@ -102,17 +103,17 @@ for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
       if (isDeep) await assert.rejects(async () => searches.get(level), { code: 'INVARIANT_BROKEN' });
     });
   }
-  test(`${capability}: the library passes the search`, async () => {
+  test(`${capability}: the fault search finds no violation in the real implementation`, async () => {
     assert.ok(await searches.get(asBuilt));
   });
 }
 
-test('a takeover in the instant at which a stall ends does not count as two leases', async () => {
+test('the test kit does not report two leases if a takeover coincides with the end of a stall', async () => {
   const faults = parseCase('case', 'order/read#1=stall,card.charge#1@3=stall');
   assert.ifError((await replay(CAPABILITIES['inOrder']!.asBuilt, faults)).failure);
 });
 
-/** The mutants that the kit misses, by the condition that its runs never create. */
+/** The mutants that the test kit misses, grouped by the condition that it never creates. */
 const MISSED: Readonly<Record<string, readonly string[]>> = {
   'a slow reply while the process keeps running': ['heartbeat racing complete'],
   'an operator who retries a dead letter': ['complete on deadLetter'],

@@ -1,6 +1,4 @@
-/**
- * The mutants that the simulations catch, each put inside a stage of the test kit around a trivial handler.
- */
+/** Wraps each mutant from the simulations in a test kit stage with a trivial handler. */
 import { sleep } from '#shared/core/clock.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
@@ -30,7 +28,7 @@ const charging =
     return ack();
   };
 
-/** Longer than a lease, which is renewed meanwhile. */
+/** Longer than a lease, so that the lease must be renewed. */
 const WORK_MS = 40_000;
 
 const once = (way: typeof onceAsBuilt): Level =>

@@ -1,6 +1,4 @@
-/**
- * The test kit on the local stack: that its faults happen to real processes and real clients.
- */
+/** Tests that the test kit injects its faults into real processes and real clients on the local stack. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { effect } from 'pubsub-guarantees/testing';
@@ -21,7 +19,7 @@ function isRunning(pid: unknown): boolean {
   }
 }
 
-test('each fault of an effect happens to a real process, and no process is left', async () => {
+test('exploreOnStack injects each effect fault into a real process and leaves no process running', async () => {
   const runs: string[] = [];
   const pids: unknown[] = [];
   await exploreOnStack(stack, {
@@ -57,7 +55,7 @@ function ask(t: TestContext, name: string): void {
   t.after(() => delete process.env['EXPLORE']);
 }
 
-test('the real client repeats a commit whose reply is lost, and the stack kills the process at a commit', async (t) => {
+test("exploreOnStack can lose a Firestore commit's reply and kill the process at a commit", async (t) => {
   ask(t, 'firestore/Commit#1=lost-reply,firestore/Commit#2=crash-after');
   const exploring = exploreOnStack(stack, {
     ...common,
@@ -81,14 +79,14 @@ test('the real client repeats a commit whose reply is lost, and the stack kills 
   assert.deepEqual(stack.documents(), {});
 });
 
-test('a module that does not start is refused with the reason', async () => {
+test('exploreOnStack reports why a service module failed to start', async () => {
   await assert.rejects(exploreOnStack(stack, { ...common, module: moduleOf('missing') }), {
     name: 'ConfigError',
     message: /^module is a module that fails to start:[^]*Cannot find module/,
   });
 });
 
-test('a stack that is none, a path in place of a URL and a misspelt option are refused', async () => {
+test('exploreOnStack rejects a missing stack, a module that is not a URL and an unknown option', async () => {
   const options = { ...common, module: moduleOf('mailing-service') };
   await assert.rejects(exploreOnStack(undefined as never, options), /ConfigError: stack is/);
   await assert.rejects(

@@ -1,6 +1,4 @@
-/**
- * What a user sees of the kit in a process of its own, started as `node --test` starts it.
- */
+/** Tests the test kit's output as a user sees it, by running example tests in a child process. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -8,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 const FILE = fileURLToPath(new URL('child/charges-once.ts', import.meta.url));
 
-/** What the process wrote, and whether its test passed. */
+/** Runs the child process, and returns its output and whether its test passed. */
 const run = (variables: Readonly<Record<string, string>> = {}, program = ['--test-reporter=spec', FILE]) =>
   new Promise<Readonly<{ passed: boolean; text: string }>>((resolve) => {
     const { NODE_TEST_CONTEXT: _of, EXPLORE: _asked, ...environment } = process.env;
@@ -19,14 +17,14 @@ const run = (variables: Readonly<Record<string, string>> = {}, program = ['--tes
     );
   });
 
-/** The lines of the run, without where the runner puts them. */
+/** Extracts the trace lines of a run, without the test runner's indentation. */
 const linesOf = (text: string): readonly string[] =>
   text
     .split('\n')
     .filter((line) => /^ *\d+\.\d{3} {2}\w/.test(line))
     .map((line) => line.trim());
 
-test('a failure is the same in every process, and its name alone runs it again', async () => {
+test('a failure has the same trace in every process, and EXPLORE replays it by name', async () => {
   const [first, second, again] = await Promise.all([
     run(),
     run(),
@@ -47,14 +45,14 @@ test('a failure is the same in every process, and its name alone runs it again',
   assert.deepEqual(new Set(linesOf(again.text)), lines);
 });
 
-test('a success is one line', async () => {
+test('a successful exploration prints one summary line', async () => {
   const { passed, text } = await run({ MAIL: 'not looked at' });
   assert.ok(passed, text);
   const [said] = text.split('\n');
   assert.equal(said, 'explore once: 32 runs, 5 steps, all invariants hold');
 });
 
-test('under vitest a success is one line, and a failed expect comes with the trace', async () => {
+test('under vitest, a success prints one line and a failed expect prints the trace', async () => {
   const vitest = fileURLToPath(new URL('vitest.mjs', import.meta.resolve('vitest/package.json')));
   const root = fileURLToPath(new URL('child', import.meta.url));
   const { text } = await run({ NO_COLOR: '1' }, [vitest, 'run', '--root', root, '--reporter=default']);

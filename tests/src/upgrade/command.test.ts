@@ -39,7 +39,10 @@ async function open(t: TestContext, documents: readonly OldDocument[]) {
   return { firestore, port: Number(server.address.split(':')[1]) };
 }
 
-/** Connects the command through a proxy that kills it after it has sent `killAfterBytes`, so timing plays no part. */
+/**
+ * Runs the command through a proxy that kills it after it has sent `killAfterBytes`, so that the kill does not depend
+ * on timing.
+ */
 async function runCommand(port: number, args: readonly string[], killAfterBytes = Infinity) {
   let sentBytes = 0;
   const proxy = createServer({ noDelay: true }, (client: Socket) => {
@@ -61,7 +64,7 @@ async function runCommand(port: number, args: readonly string[], killAfterBytes 
   return { exit: child.signalCode ?? child.exitCode, out, err, sentBytes };
 }
 
-test('runs that are killed at random points and repeated give the same documents as one run', async (t) => {
+test('an upgrade that is killed and repeated produces the same documents as an uninterrupted run', async (t) => {
   const numbers = Array.from({ length: 10 }, (_, index) => index + 4);
   const documents = [
     ...numbers.flatMap((n) => [
@@ -80,7 +83,7 @@ test('runs that are killed at random points and repeated give the same documents
 
   const { firestore, port } = await open(t, documents);
   const before = await comparableDocuments(firestore);
-  // Together the budgets stay below a whole run, so every one of these runs is killed.
+  // The byte budgets add up to less than a full run, so each of these runs is killed.
   const budgets = [0.1, 0.25, 0.35].map((share) =>
     Math.round(whole.sentBytes * (share + Math.random() * 0.08)),
   );
@@ -97,7 +100,7 @@ test('runs that are killed at random points and repeated give the same documents
   assert.deepEqual(await comparableDocuments(firestore), expected);
 });
 
-test('a problem is printed with its remedy and gives exit code 1', async (t) => {
+test('the upgrade command prints a problem with its remedy and exits with 1', async (t) => {
   const { port } = await open(t, everyKind('shop'));
   const { exit, out } = await runCommand(port, ['--dry-run']);
   assert.equal(exit, 1);
@@ -106,7 +109,7 @@ test('a problem is printed with its remedy and gives exit code 1', async (t) => 
   assert.match(out, /Dry run: nothing was written/);
 });
 
-test('flags become options', () => {
+test('the upgrade command parses its flags into options', () => {
   const args = [
     'a=orders b= c=projects/x/subscriptions/y --pubsub-project bus --prefix p --database db --dry-run',
     '--schedules s --outbox-rows r --outbox-streams t --inbox-rows i --order o',
@@ -133,7 +136,7 @@ test('flags become options', () => {
   assert.equal(literal.options.sources.get('a'), 'orders');
 });
 
-test('a wrong command line is rejected with its cause', () => {
+test('the upgrade command rejects invalid arguments and gives the reason', () => {
   const cases: readonly [string[], RegExp][] = [
     [['billing'], /Expected CONSUMER=SUBSCRIPTION/],
     [['a=one', 'a=two'], /given twice/],

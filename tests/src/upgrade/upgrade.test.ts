@@ -57,7 +57,7 @@ async function dueEntries(ledger: ReturnType<typeof firestoreLedger>) {
   return (await Promise.all(shards)).flatMap(({ items }) => items);
 }
 
-test('schedules keep their message, their sweep time and their expiry', async (t) => {
+test('upgraded schedules keep their message, sweep time and expiry', async (t) => {
   const pending = oldSchedule(P, 'reminder');
   const unlisted = { sweep: null, byKey: null, byInstant: null };
   const ended = oldSchedule(P, 'sent', {
@@ -91,7 +91,7 @@ test('schedules keep their message, their sweep time and their expiry', async (t
   );
 });
 
-test('a relay continues outbox streams, although its bound has passed the old rows', async (t) => {
+test('a relay publishes upgraded outbox rows, even if the old scan bound had passed them', async (t) => {
   const failure = { number: 1, code: 'TOPIC_NOT_FOUND', text: 'no topic' };
   const firestore = await open(t, [
     [`${P}-outbox-streams/bound`, { v: 1, at: past(60_000) }],
@@ -117,7 +117,7 @@ test('a relay continues outbox streams, although its bound has passed the old ro
   assert.equal(publisher.published.length, 1);
 });
 
-test('an inbox group is published in order, even if it spans pages or its first row is gone', async (t) => {
+test('an upgraded inbox group is published in order, even if it spans pages or lacks its first row', async (t) => {
   const positions = Array.from({ length: 130 }, (_, index) => index + 1);
   const firestore = await open(
     t,
@@ -135,7 +135,7 @@ test('an inbox group is published in order, even if it spans pages or its first 
   );
 });
 
-test('ordered streams keep their position, gap, lease, block and held messages', async (t) => {
+test('upgraded streams keep their position, gap, lease, blocked state and held messages', async (t) => {
   const numbers = Array.from({ length: 45 }, (_, index) => index + 4);
   const lease = { owner: 'dead', leasedAt: past(), leaseMs: 30_000, readyAt: past(30_000) };
   const gap = oldStream(P, 'gap', numbers, { epoch: 'e', opening: 2 });
@@ -180,7 +180,7 @@ test('ordered streams keep their position, gap, lease, block and held messages',
       message: messageBytes(`gap${number}`),
     })),
   );
-  // The store must find a copy by its ID too, or it could not remove it.
+  // The store must also find an upgraded held message by its ID, in order to remove it.
   const { version, state = base } = await streams.read(streamRef('gap'));
   await streams.commit(streamRef('gap'), { version, state }, { patch: { commit: 'c' }, remove: [4] });
   assert.equal(await streams.countHeld(streamRef('gap')), 44);
@@ -191,7 +191,7 @@ test('ordered streams keep their position, gap, lease, block and held messages',
   assert.deepEqual((await firestore.doc(CONSUMER_DOCUMENT).get()).data(), { upgraded: true });
 });
 
-test('a custom prefix, custom shard counts and consumer scope are respected', async (t) => {
+test('upgrade respects a custom prefix, custom shard counts and consumer-scoped streams', async (t) => {
   const keys = Array.from({ length: 8 }, (_, index) => `k${index}`);
   const firestore = await open(t, [
     ...keys.flatMap((key) => [
@@ -241,7 +241,7 @@ test('a dry run writes nothing and predicts the report, and a second run changes
   assert.deepEqual(await dumpDocuments(firestore), after);
 });
 
-test('a document that cannot be converted is reported and left unchanged with its group or stream', async (t) => {
+test('upgrade reports an unreadable document and leaves its group or stream unchanged', async (t) => {
   const [stream, good, [heldPath, held] = stream] = oldStream(P, 'bad held', [4, 5]);
   const [rowPath, row] = oldRow(P, 'bad', 1);
   const faulty: OldDocument[] = [
@@ -269,7 +269,7 @@ test('a document that cannot be converted is reported and left unchanged with it
   assert.equal((await firestore.doc(CONSUMER_DOCUMENT).get()).exists, false);
 });
 
-test('a missing or wrong subscription is reported', async (t) => {
+test('upgrade reports a missing or wrong subscription for a consumer', async (t) => {
   const firestore = await open(t, [...oldStream(P, 'a', [4]), ...oldStream(P, 'b', [4])]);
   const before = await dumpDocuments(firestore);
   const codes = async (...pairs: [string, string][]) =>
@@ -284,7 +284,7 @@ test('a missing or wrong subscription is reported', async (t) => {
   assert.deepEqual(await codes(['billing', '']), ['OTHER_SUBSCRIPTION', 'OTHER_SUBSCRIPTION']);
 });
 
-test('a restarted stream is reported, and the suggested repair keeps the held messages of both', async (t) => {
+test('upgrade reports a restarted stream, and the suggested repair keeps the relevant held messages', async (t) => {
   const firestore = await open(t, oldStream(P, 'a', []));
   const streams = firestoreStreams(firestore);
   const create = [2, 3].map((number) => ({
@@ -340,11 +340,12 @@ test('a document that another process changes during the upgrade is not overwrit
   assert.equal((await firestore.doc(path).get()).get('generation'), 'g2');
 });
 
-test('a run that fails after any commit is completed by the next run', async (t) => {
+test('an upgrade that fails after any commit is completed by the next run', async (t) => {
   const reference = await open(t, everyKind(P));
   await upgrade(reference, OPTIONS);
   const expected = await comparableDocuments(reference);
-  // 4 for schedules, outbox and inbox, 2 streams, 2 copies, 2 deletions, the flag and the consumer's document.
+  // The 12 commits: 4 for schedules, outbox and inbox, 2 for streams, 2 copies, 2 deletions, the flag and the
+  // consumer's document.
   for (let nth = 1; nth <= 12; nth += 1) {
     const firestore = await open(t, everyKind(P));
     const restore = loseReply(firestore, 'commit', nth);

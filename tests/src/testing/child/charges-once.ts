@@ -1,4 +1,6 @@
-/** A user's test of a handler, for processes that the kit's own tests start: `mailed` does not hold. */
+/**
+ * An example user test, which the test kit's own tests run as a child process. The `mailed` invariant fails on purpose.
+ */
 import { test } from 'node:test';
 import { ack } from 'pubsub-guarantees';
 import { effect, explore } from 'pubsub-guarantees/testing';
@@ -8,7 +10,7 @@ type Mail = Readonly<{ send(to: string): Promise<void> }>;
 
 const isKept = process.env['MAIL'] === 'not looked at';
 
-void test('a card is charged once, whatever dies', async () => {
+void test('a card is charged once under every fault', async () => {
   await explore({
     stage: 'once',
     handler:

@@ -1,4 +1,4 @@
-/** A user's tests under vitest, with its fake timers on: the first passes, the second fails by an `expect`. */
+/** Example user tests for vitest with fake timers. The first passes, and the second fails an `expect` on purpose. */
 import { ack } from 'pubsub-guarantees';
 import { type Effect, effect, explore } from 'pubsub-guarantees/testing';
 import { expect, test, vi } from 'vitest';
@@ -20,5 +20,7 @@ const chargesOnce = (card: Effect<Card>) =>
   });
 
 vi.useFakeTimers();
-test('with a key', () => chargesOnce(effect<Card>({ idempotentBy: (key) => key })));
-test('without a key', () => chargesOnce(effect<Card>()));
+test('a card is charged once with an idempotency key', () =>
+  chargesOnce(effect<Card>({ idempotentBy: (key) => key })));
+test('a card is charged once without an idempotency key (expected to fail)', () =>
+  chargesOnce(effect<Card>()));

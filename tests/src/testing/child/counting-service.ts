@@ -1,4 +1,7 @@
-/** A mistake that shows with Google's client alone: it repeats a commit whose reply was lost, increments included. */
+/**
+ * A service with a bug that appears only with Google's client, which repeats a commit and its increments if the reply
+ * is lost.
+ */
 import { FieldValue, Firestore } from '@google-cloud/firestore';
 import { ack } from 'pubsub-guarantees';
 import type { StackService } from 'pubsub-guarantees/testing/stack';

@@ -1,4 +1,4 @@
-/** A service without a client, whose processes start quickly. */
+/** A service that loads no Google client, so that its processes start quickly. */
 import { ack } from 'pubsub-guarantees';
 import type { StackService } from 'pubsub-guarantees/testing/stack';
 

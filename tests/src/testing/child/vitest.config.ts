@@ -1,4 +1,7 @@
-/** A project that has installed the library needs none of this: here it is a workspace that runs from its sources. */
+/**
+ * This config is needed only because the workspace runs the library from source. A project that installs the library
+ * does not need it.
+ */
 export default {
   ssr: { resolve: { conditions: ['source'] } },
   test: {
