@@ -17,12 +17,15 @@ test('DELAY_QUEUE and DELAY_QUEUES accept queue IDs and full names', () => {
   assert.deepEqual(read({ DELAY_QUEUES: ' ', DELAY_QUEUE: 'a' }).queues, [full('a')]);
 });
 
-test('DELAY_LEDGER defaults to keys and DELAY_PAYLOADS to on, and both can be changed', () => {
-  const { ledger, payloads } = read({ DELAY_QUEUE: 'a' });
-  assert.deepEqual([ledger, payloads], ['keys', true]);
+test('DELAY_LEDGER accepts keys, all or off, with keys as the default', () => {
+  assert.equal(read({ DELAY_QUEUE: 'a' }).ledger, 'keys');
   for (const value of ['keys', 'all', 'off'] as const) {
     assert.equal(read({ DELAY_QUEUE: 'a', DELAY_LEDGER: value }).ledger, value);
   }
+});
+
+test('the payload store is on unless DELAY_PAYLOADS is off', () => {
+  assert.equal(read({ DELAY_QUEUE: 'a' }).payloads, true);
   assert.equal(read({ DELAY_QUEUE: 'a', DELAY_PAYLOADS: 'off' }).payloads, false);
 });
 

@@ -96,24 +96,46 @@ test('updateQueue creates a queue that does not exist', async () => {
   await assert.rejects(update({}), refusal(status.FAILED_PRECONDITION, /existed too recently/));
 });
 
-test('updateQueue rejects unsupported fields, out-of-range values and bad masks without a change', async () => {
+const invalid = (text: RegExp) => refusal(status.INVALID_ARGUMENT, text);
+
+async function assertUnchangedBy(action: () => Promise<void>): Promise<void> {
   const [unchanged] = await fixture.client.getQueue({ name });
-  const unimplemented = refusal(status.UNIMPLEMENTED, /does not update/);
-  await assert.rejects(update({}, 'stackdriver_logging_config.sampling_ratio'), unimplemented);
-  const invalid = (text: RegExp) => refusal(status.INVALID_ARGUMENT, text);
-  for (const path of ['rateLimits', '*', 'retry_config.x']) {
-    await assert.rejects(update({}, 'retry_config', path), invalid(/cannot be updated/));
-  }
-  await assert.rejects(
-    update({ rateLimits: { maxDispatchesPerSecond: 501 } }, 'rate_limits'),
-    invalid(/maxDispatchesPerSecond must be less than or equal to 500/),
-  );
-  await assert.rejects(
-    update({ retryConfig: { minBackoff: { seconds: 10 } } }, 'retry_config.min_backoff'),
-    invalid(/minBackoff must be less than or equal to RetryConfig.maxBackoff/),
-  );
-  await assert.rejects(fixture.client.updateQueue({ queue: { name: 'x' } }), invalid(/must be formatted/));
+  await action();
   assert.deepEqual((await fixture.client.getQueue({ name }))[0], unchanged);
+}
+
+test('updateQueue rejects an unsupported field without changing the queue', async () => {
+  await assertUnchangedBy(async () => {
+    const unimplemented = refusal(status.UNIMPLEMENTED, /does not update/);
+    await assert.rejects(update({}, 'stackdriver_logging_config.sampling_ratio'), unimplemented);
+  });
+});
+
+test('updateQueue rejects an invalid mask path without changing the queue', async () => {
+  await assertUnchangedBy(async () => {
+    for (const path of ['rateLimits', '*', 'retry_config.x']) {
+      await assert.rejects(update({}, 'retry_config', path), invalid(/cannot be updated/));
+    }
+  });
+});
+
+test('updateQueue rejects an out-of-range value without changing the queue', async () => {
+  await assertUnchangedBy(async () => {
+    await assert.rejects(
+      update({ rateLimits: { maxDispatchesPerSecond: 501 } }, 'rate_limits'),
+      invalid(/maxDispatchesPerSecond must be less than or equal to 500/),
+    );
+    await assert.rejects(
+      update({ retryConfig: { minBackoff: { seconds: 10 } } }, 'retry_config.min_backoff'),
+      invalid(/minBackoff must be less than or equal to RetryConfig.maxBackoff/),
+    );
+  });
+});
+
+test('updateQueue rejects a malformed queue name without changing the queue', async () => {
+  await assertUnchangedBy(async () => {
+    await assert.rejects(fixture.client.updateQueue({ queue: { name: 'x' } }), invalid(/must be formatted/));
+  });
 });
 
 test('a new dispatch rate applies to waiting tasks from the time of the update', async () => {

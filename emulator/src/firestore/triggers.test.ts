@@ -248,7 +248,7 @@ test('loading a state fires no triggers and drops undelivered events', async (t)
   assert.equal(received.length, 2);
 });
 
-test('injected faults can drop an event, duplicate it or lose its response, and each is logged', async (t) => {
+test('each injected trigger fault changes the delivery of its event and is logged', async (t) => {
   const resource = 'projects/p/databases/(default)/documents/orders';
   const { db, clock, faults, subjects, ids, answered } = await setUp(t, {
     rules: [
@@ -287,6 +287,10 @@ test('injected faults can drop an event, duplicate it or lose its response, and 
     ],
   );
   assert.ok(faults.log().every((record) => record.resource === resource));
+});
+
+test('a lose fault is rejected for a Firestore RPC', async (t) => {
+  const { faults } = await setUp(t, { rules: [] });
   const rpc = { service: 'firestore', method: 'Commit', action: { type: 'lose' } };
   assert.throws(
     () => faults.set({ rules: [rpc] }),

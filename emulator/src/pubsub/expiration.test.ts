@@ -45,18 +45,22 @@ test('an unused subscription is deleted exactly when its ttl has passed', async 
   );
 });
 
-test('a subscription expires after 31 days by default, and never if its policy has no ttl', async (t) => {
+test('a subscription without an expiration policy expires after 31 days', async (t) => {
   const server = await started(t, { expirationPolicy: null });
-  await server.create('orders', 'eternal', { expirationPolicy: {} });
   server.clock.advance(31 * DAY_MS - 1);
   await config(server);
   server.clock.advance(1);
   await isGone(server);
+});
+
+test('a subscription never expires if its expiration policy has no ttl', async (t) => {
+  const server = await started(t);
+  await server.create('orders', 'eternal', { expirationPolicy: {} });
   server.clock.advance(4_000 * DAY_MS);
   await server.call('GetSubscription', { subscription: subscriptionName('eternal') });
 });
 
-test('subscriber operations reset the expiration timer, but publishing, get and list do not', async (t) => {
+test('each subscriber operation resets the expiration timer', async (t) => {
   const server = await started(t);
   const { call, clock } = server;
   const subscription = name;
@@ -80,6 +84,15 @@ test('subscriber operations reset the expiration timer, but publishing, get and 
     clock.advance(2 * DAY_MS - 1);
     await assert.doesNotReject(use, what);
   }
+  clock.advance(2 * DAY_MS - 1);
+  await config(server);
+  clock.advance(1);
+  await isGone(server);
+});
+
+test('publish, get and list calls do not reset the expiration timer', async (t) => {
+  const server = await started(t);
+  const { call, clock } = server;
   clock.advance(2 * DAY_MS - 1);
   await server.publish('orders', { data: Buffer.from('b') });
   await config(server);
@@ -222,7 +235,7 @@ test('a ttl shorter than the message retention is rejected on create and on upda
   );
 });
 
-test("a saved state keeps a subscription's idle time and ignores the time between save and load", async (t) => {
+test("a saved state keeps a subscription's idle time, regardless of when it is loaded", async (t) => {
   const first = await started(t);
   first.clock.advance(DAY_MS + 500);
   const saved = first.server.save() as { subscriptions: { idle?: string }[] };
@@ -236,10 +249,15 @@ test("a saved state keeps a subscription's idle time and ignores the time betwee
   await config(second);
   later.advance(1);
   await isGone(second);
+});
+
+test('load rejects a saved subscription with an invalid idle time', async (t) => {
+  const { server } = await started(t);
+  const saved = server.save() as { subscriptions: object[] };
   for (const idle of ['172800s', '-1s', 'long']) {
     const subscriptions = [{ ...saved.subscriptions[0], idle }];
     assert.throws(
-      () => second.server.load({ ...saved, subscriptions }),
+      () => server.load({ ...saved, subscriptions }),
       /^SavedError: pubsub\.subscriptions\[0\]\.idle is "[^"]+"\. Expected: a duration/,
       idle,
     );

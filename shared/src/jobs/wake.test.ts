@@ -3,28 +3,45 @@ import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
 import { coalesced } from './wake.ts';
 
-test('coalesced reduces a burst of wake-ups for a role to one immediate and one delayed call', async () => {
+function recordedWakes() {
   const clock = virtualClock();
   const sent: [string, number][] = [];
   const wake = coalesced(clock, 100, async (role) => void sent.push([role, clock.monotonic()]));
+  return { clock, sent, wake };
+}
+
+test('coalesced reduces a burst of wake-ups to one immediate and one delayed call', async () => {
+  const { clock, sent, wake } = recordedWakes();
   await wake('a');
   const last = Array.from({ length: 50 }, () => wake('a'));
+  await clock.advance(99);
+  assert.deepEqual(sent, [['a', 0]]);
+  await clock.advance(1);
+  await Promise.all(last);
+  assert.deepEqual(sent.at(-1), ['a', 100]);
+  assert.equal(sent.length, 2);
+});
+
+test("coalesced does not delay a wake-up because of another role's burst", async () => {
+  const { clock, sent, wake } = recordedWakes();
+  await wake('a');
+  void wake('a');
   await wake('b');
   await clock.advance(99);
   assert.deepEqual(sent, [
     ['a', 0],
     ['b', 0],
   ]);
-  await clock.advance(1);
-  await Promise.all(last);
-  assert.deepEqual(sent.at(-1), ['a', 100]);
-  assert.equal(sent.length, 3);
+});
+
+test('coalesced limits continuous wake-ups to one call per interval', async () => {
+  const { clock, sent, wake } = recordedWakes();
   for (let round = 0; round < 1_000; round += 1) {
     void wake('a');
     await clock.advance(1);
   }
   await clock.advance(100);
-  assert.ok(sent.length <= 3 + 11, `${sent.length} calls in 1.1 s`);
+  assert.ok(sent.length <= 11, `${sent.length} calls in 1.1 s`);
 });
 
 test('coalesced ignores a failed wake-up and still sends the next', async () => {

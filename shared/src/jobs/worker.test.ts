@@ -267,23 +267,32 @@ test('T17: a cancellation aborts a running job within a third of its lease', asy
   await running.stop();
 });
 
-test('T19: a job is claimed at the next poll, or immediately after a wake-up for its role', async () => {
+async function idleWorker() {
   const at: number[] = [];
   const { clock, other, enqueue, running } = world(async () => {
     at.push(clock.monotonic());
     return ack();
   });
   await clock.advance(10_050);
+  return { at, clock, other, enqueue, running };
+}
+
+test('T19: without a wake-up, a job is claimed at the next poll', async () => {
+  const { at, clock, enqueue, running } = await idleWorker();
   await enqueue({});
   await clock.advance(1_300);
   assert.ok(at.length === 1 && at[0]! <= 11_350, at.join(' '));
-  await clock.advance(150);
+  await running.stop();
+});
+
+test('T19: a job is claimed immediately after a wake-up for its role', async () => {
+  const { at, clock, other, enqueue, running } = await idleWorker();
   const before = clock.monotonic();
   await enqueue({});
   await other.wake('another role');
   await other.wake('r');
   await clock.advance(0);
-  assert.deepEqual(at.slice(1), [before]);
+  assert.deepEqual(at, [before]);
   await running.stop();
 });
 

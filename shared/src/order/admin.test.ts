@@ -126,15 +126,25 @@ test('list pages through the streams in one state, oldest first, and reports unr
   await assert.rejects(list(CONSUMER, { state: 'late' as 'due' }), refusal('state'));
 });
 
-test('resume makes a blocked stream due and resets its attempts, and returns false if not blocked', async () => {
+test('resume makes a blocked stream due with all its attempts', async () => {
   const { clock, store, resume } = setUp();
   const ref = await made(store, { blocked: BLOCKED, attempts: 3, nextTryAt: 9e12 }, [1]);
-  assert.deepEqual([await resume(K), await resume(K)], [true, false]);
+  assert.equal(await resume(K), true);
   const state = store.stateOf(ref);
   assert.deepEqual(
     [state?.blocked, state?.attempts, state?.nextTryAt, state?.readyAt],
     [null, 0, 0, clock.now()],
   );
+});
+
+test('resume returns false if the stream is no longer blocked', async () => {
+  const { store, resume } = setUp();
+  await made(store, { blocked: BLOCKED }, [1]);
+  assert.deepEqual([await resume(K), await resume(K)], [true, false]);
+});
+
+test('resume rejects an unknown stream with STREAM_UNKNOWN', async () => {
+  const { resume } = setUp();
   assert.equal(await codesOf(resume({ ...K, key: 'unknown' })), 'STREAM_UNKNOWN');
 });
 

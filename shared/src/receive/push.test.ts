@@ -105,20 +105,24 @@ test('B03: a first-generation event yields the same message, but without a subsc
   refuses({ ...legacy, context: { timestamp: TIME } }, {}, 'INVALID_BODY', /context.eventId is missing/);
 });
 
+const EMULATOR_PUSH = {
+  subscription: SUBSCRIPTION,
+  message: { data: 'aGVsbG8=', messageId: '42', attributes: {} },
+};
+
 test('B03: a push from the official emulator, which omits publishTime, gets the arrival time', () => {
-  const emulator = {
-    subscription: SUBSCRIPTION,
-    message: { data: 'aGVsbG8=', messageId: '42', attributes: {} },
-  };
   const { orderingKey, ...rest } = HELLO;
   assert.equal(orderingKey, 'k1');
-  assert.deepEqual(read(emulator), {
+  assert.deepEqual(read(EMULATOR_PUSH), {
     ...rest,
     publishTime: new Date(NOW),
     assumedPublishTime: 'not set',
   });
-  // The CloudEvent's time is used instead of the arrival time.
-  assert.deepEqual(read(emulator, { ...ce, 'ce-time': TIME }), rest);
+});
+
+test("B03: a CloudEvent without publishTime gets the event's time", () => {
+  const { orderingKey: _, ...rest } = HELLO;
+  assert.deepEqual(read(EMULATOR_PUSH, { ...ce, 'ce-time': TIME }), rest);
 });
 
 test('B02: readPush accepts a message that has attributes but no data', () => {
@@ -208,15 +212,14 @@ test("B30: an unwrapped push's headers become attributes, except transport and p
   assert.deepEqual(received.attributes, { tenant: 'a', 'ce-type': 'mine', list: 'a, b' });
 });
 
-test('B30: header attribute names are lowercased, but toolkit attributes get their camel case back', () => {
-  const { attributes } = read('hello', {
-    ...unwrapped,
-    dedupid: 'd',
-    SCHEDULEKEY: 'k',
-    deliverat: 't',
-    tenantId: 'a',
-  });
-  assert.deepEqual(attributes, { dedupId: 'd', scheduleKey: 'k', deliverAt: 't', tenantid: 'a' });
+test('B30: toolkit attributes in headers get their camel case back', () => {
+  const { attributes } = read('hello', { ...unwrapped, dedupid: 'd', SCHEDULEKEY: 'k', deliverat: 't' });
+  assert.deepEqual(attributes, { dedupId: 'd', scheduleKey: 'k', deliverAt: 't' });
+});
+
+test('B30: custom attribute names in headers are lowercased', () => {
+  const { attributes } = read('hello', { ...unwrapped, tenantId: 'a' });
+  assert.deepEqual(attributes, { tenantid: 'a' });
 });
 
 test('B30: an unwrapped push without a message ID header is rejected', () => {

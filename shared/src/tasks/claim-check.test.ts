@@ -90,16 +90,25 @@ test('two deliveries of a message share one payload even if their trace contexts
   assert.equal(payloads.stored(), 1);
 });
 
-test('a payload is reused by later hops, but not by another key, attempt or generation', async () => {
+async function offloaded() {
   const payloads = payloadStore();
   const one = delayedOf(Buffer.alloc(50_000));
   const options = encoding({ payloads });
   const ready = await offload(one, options);
+  return { payloads, one, options, ready };
+}
+
+test('equal content gets a separate payload for each key, attempt and generation', async () => {
+  const { one, options, ready } = await offloaded();
   const ids = [ready.payload?.id];
   for (const change of [{ key: 'l' }, { attempt: 1 }, { entry: { id: 'e', generation: 'g' } }]) {
     ids.push((await offload({ ...one, ...change }, options)).payload?.id);
   }
   assert.equal(new Set(ids).size, 4);
+});
+
+test('a later hop reuses the payload without a second put', async () => {
+  const { payloads, one, options, ready } = await offloaded();
   const calls = payloads.calls();
   const hop = { ...decodeDelayed((await encodeTask(ready, options)).body), hop: 1 };
   assert.deepEqual((await loadTask(taskFor(hop).body, payloads)).message, one.message);

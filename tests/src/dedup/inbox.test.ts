@@ -46,14 +46,20 @@ const commits = (...faults: readonly (Network | undefined)[]): Network => {
 };
 
 describe('the inbox', () => {
-  test("passes a transaction, signal and fencing token, and the handler's writes appear only after commit", async () => {
+  test('the handler receives a signal that is not aborted and a fencing token', async () => {
+    const { clock, start } = world();
+    const { deliver } = start(async (_message, { signal, fencingToken }) => {
+      assert.deepEqual([signal.aborted, BigInt(fencingToken ?? 0) > 0n], [false, true]);
+      return ack();
+    });
+    assert.deepEqual(await clock.until(deliver()), ack());
+  });
+
+  test("the handler's writes are visible only after the commit", async () => {
     const { clock, store, start } = world();
-    const { deliver } = start(async (_message, { transaction, signal, fencingToken }) => {
+    const { deliver } = start(async (_message, { transaction }) => {
       transaction.set('a', 1);
-      assert.deepEqual(
-        [signal.aborted, BigInt(fencingToken ?? 0) > 0n, store.peek('a')],
-        [false, true, undefined],
-      );
+      assert.equal(store.peek('a'), undefined);
       return ack('stale');
     });
     assert.deepEqual(await clock.until(deliver()), ack('stale'));
@@ -147,12 +153,21 @@ describe('the inbox', () => {
     assert.deepEqual([outcome.kind, said(outcome)], ['retry', 'BAD']);
   });
 
-  test('different data with a completed dedupId is dead-lettered or dropped without running the handler', async () => {
+  async function withConflict() {
     const { clock, start } = world();
     const first = start(async () => ack());
     await clock.until(first.deliver('0', { dedupId: 'd', text: 'A' }));
     const other = { dedupId: 'd', text: 'B' };
+    return { clock, start, first, other };
+  }
+
+  test('different data with a completed dedupId is dead-lettered by default', async () => {
+    const { clock, first, other } = await withConflict();
     assert.equal(said(await clock.until(first.deliver('1', other))), 'DEDUP_CONFLICT');
+  });
+
+  test("different data with a completed dedupId is dropped if onConflict is 'ack'", async () => {
+    const { clock, start, other } = await withConflict();
     const lenient = start(async () => assert.fail('runs'), { onConflict: 'ack' });
     assert.equal(said(await clock.until(lenient.deliver('2', other))), 'duplicate');
   });

@@ -91,11 +91,12 @@ test("B20: create returns 'exists' for ALREADY_EXISTS", async () => {
   assert.equal(await queue.create(task()), 'exists');
 });
 
+const WITHOUT_RETRIES = { queue: QUEUE, target: { appEngine: {} }, retryTimeout: '0s' } as const;
+
 test('only INVALID_ARGUMENT and OUT_OF_RANGE are permanent errors', async () => {
-  const options = { queue: QUEUE, target: { appEngine: {} }, retryTimeout: '0s' } as const;
   for (let code = 0; code <= 17; code += 1) {
     if (code === 6) continue;
-    const queue = cloudTasksQueue(failing(code), options);
+    const queue = cloudTasksQueue(failing(code), WITHOUT_RETRIES);
     const kind = code === 3 || code === 11 ? PermanentError : TransientError;
     await assert.rejects(queue.create(task()), (error) => {
       assert.ok(error instanceof kind, `code ${code}`);
@@ -103,8 +104,11 @@ test('only INVALID_ARGUMENT and OUT_OF_RANGE are permanent errors', async () => 
       return true;
     });
   }
+});
+
+test('an error without a gRPC code becomes TASK_QUEUE_UNAVAILABLE', async () => {
   const odd = fakeClient(() => Promise.reject(new Error('no code'))).client;
-  const queue = cloudTasksQueue(odd, options);
+  const queue = cloudTasksQueue(odd, WITHOUT_RETRIES);
   await assert.rejects(queue.create(task()), { code: 'TASK_QUEUE_UNAVAILABLE' });
 });
 

@@ -258,12 +258,13 @@ test('an epoch without a counter fails with ORDER_START=counter, and only warns 
   }
 });
 
-test('function.variables fails for an added store or task variable, but allows POSTGRES_URL', async () => {
-  const statusWith = (name: string) =>
-    statusOf(
-      'function.variables',
-      deploymentAfter((w) => w.service.template.containers[0]!.env.push({ name, value: 'other' })),
-    );
+const statusWithVariable = (name: string) =>
+  statusOf(
+    'function.variables',
+    deploymentAfter((w) => w.service.template.containers[0]!.env.push({ name, value: 'other' })),
+  );
+
+test('function.variables fails if a store or task variable was added', async () => {
   for (const name of [
     'REDIS_PREFIX',
     'POSTGRES_SCHEMA',
@@ -272,8 +273,11 @@ test('function.variables fails for an added store or task variable, but allows P
     'WAKE_URL',
     'REPUBLISHER_SERVICE',
   ])
-    assert.equal(await statusWith(name), 'fail', name);
-  assert.equal(await statusWith('POSTGRES_URL'), 'ok');
+    assert.equal(await statusWithVariable(name), 'fail', name);
+});
+
+test('function.variables passes if POSTGRES_URL was added', async () => {
+  assert.equal(await statusWithVariable('POSTGRES_URL'), 'ok');
 });
 
 test("iam.enqueue fails if a Cloud Run republisher cannot act as its tasks' service account", async () => {

@@ -195,9 +195,12 @@ test('nacking early messages takes about n²/2 deliveries, but ordered delivery 
   }
 });
 
-test('a missing message causes endless redeliveries with nacks, but none with ordered delivery', async () => {
+test('a consumer that nacks early messages gets endless redeliveries if a number is missing', async () => {
   const refusing = await deliverAll(refusingGate(), 30, { seed: 3, missing: 10, limit: 5_000 });
   assert.deepEqual([refusing.ran.length, refusing.deliveries], [9, 5_000]);
+});
+
+test('ordered delivery waits for a missing number without redeliveries', async () => {
   const { clock, store, state } = bench();
   const gate = orderedDelivery(store, { clock }).middleware;
   const ours = await deliverAll(gate, 30, { seed: 3, missing: 10, limit: 5_000, clock });

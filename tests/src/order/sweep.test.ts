@@ -106,19 +106,23 @@ test('a sweep counts and logs a failed stream visit and continues with the other
   );
 });
 
-test('a sweep rejects if it cannot list due streams, but continues if it cannot list gaps', async () => {
-  const failing =
-    (which: string) =>
-    (store: MemoryStreams): MemoryStreams => ({
-      ...store,
-      async list(consumer, query) {
-        if (query.state === which) throw storeUnavailable('no answer');
-        return store.list(consumer, query);
-      },
-    });
-  const down = visiting({ onGap: 'skip' }, { wrap: failing('due') });
+const failingToList =
+  (which: string) =>
+  (store: MemoryStreams): MemoryStreams => ({
+    ...store,
+    async list(consumer, query) {
+      if (query.state === which) throw storeUnavailable('no answer');
+      return store.list(consumer, query);
+    },
+  });
+
+test('a sweep rejects if it cannot list due streams', async () => {
+  const down = visiting({ onGap: 'skip' }, { wrap: failingToList('due') });
   await assert.rejects(down.sweep(down.context()), { code: 'STORE_UNAVAILABLE' });
-  const half = visiting({ onGap: 'skip' }, { wrap: failing('waiting') });
+});
+
+test('a sweep still drains due streams if it cannot list gaps', async () => {
+  const half = visiting({ onGap: 'skip' }, { wrap: failingToList('waiting') });
   await due(half.store, 1);
   assert.deepEqual(await half.sweep(half.context()), {
     ...NOTHING,

@@ -16,12 +16,15 @@ test('a wake-up runs all held messages of a due stream', async () => {
   assert.deepEqual(bed.runs, ['k#1', 'k#2']);
 });
 
-test('a slightly early wake-up waits, and a much too early wake-up requests a new one', async () => {
+test('a slightly early wake-up waits until the stream is due', async () => {
   const bed = visiting();
   const dueAt = bed.clock.now() + 2_000;
   await made(bed.store, { attempts: 1, readyAt: dueAt, nextTryAt: dueAt }, [1]);
   assert.deepEqual(await waking(bed), { ...nothing, kind: 'taken', drained: 1 });
   assert.equal(bed.clock.now(), dueAt);
+});
+
+test('a much too early wake-up requests a new wake-up', async () => {
   const later = visiting();
   const at = later.clock.now() + 30_000;
   await made(later.store, { attempts: 1, readyAt: at, nextTryAt: at }, [1]);

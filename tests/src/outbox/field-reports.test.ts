@@ -145,13 +145,18 @@ test('B31: a message is published only after its transaction commits, even if th
   assert.deepEqual(texts(), ['undo']);
 });
 
-test('B52: afterCommit resolves after the publish, and the relay publishes rows that skipped it', async () => {
+function withFastPath(slot: Partial<typeof K>) {
+  const { store, clock, texts, relayOf, failing } = world();
+  const relay = relayOf();
+  const box = outbox(store, { relay, clock });
+  const add = (text: string) =>
+    store.transact(async (transaction) => (await box.reserve(transaction, slot)).add(message(text)));
+  return { clock, texts, failing, relay, add };
+}
+
+test('B52: afterCommit resolves only after the publish', async () => {
   for (const slot of [K, {}]) {
-    const { store, clock, texts, relayOf, failing } = world();
-    const relay = relayOf();
-    const box = outbox(store, { relay, clock });
-    const add = (text: string) =>
-      store.transact(async (transaction) => (await box.reserve(transaction, slot)).add(message(text)));
+    const { clock, texts, failing, add } = withFastPath(slot);
     const { afterCommit } = await add('awaited');
     failing.set('awaited', [{ milliseconds: 500 }]);
     const waited = afterCommit();
@@ -159,10 +164,16 @@ test('B52: afterCommit resolves after the publish, and the relay publishes rows 
     assert.deepEqual(texts(), []);
     await clock.until(waited);
     assert.deepEqual(texts(), ['awaited']);
+  }
+});
+
+test('B52: the relay publishes a row if afterCommit is not called', async () => {
+  for (const slot of [K, {}]) {
+    const { clock, texts, relay, add } = withFastPath(slot);
     await add('dropped');
     // An unordered row is leased to its writer for 30 s.
     await clock.advance(31_000);
     await relay.sweep({ signal });
-    assert.deepEqual(texts(), ['awaited', 'dropped']);
+    assert.deepEqual(texts(), ['dropped']);
   }
 });

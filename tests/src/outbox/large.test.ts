@@ -31,7 +31,7 @@ test('add rejects a large message that was not prepared in a payload store', asy
   assert.equal(store.rows().length, 0);
 });
 
-test('a large row waits for a relay with the payload store, and a missing payload blocks its stream', async () => {
+function withPayloads() {
   const { clock, store, relayOf, published } = world();
   const payloads = memoryPayloads({ clock });
   const box = outbox(store, { clock, payloads });
@@ -39,6 +39,11 @@ test('a large row waits for a relay with the payload store, and a missing payloa
     await box.prepare(one);
     return store.transact(async (transaction) => (await box.reserve(transaction, K)).add(one));
   };
+  return { clock, store, relayOf, published, payloads, add };
+}
+
+test('a large row and its successors wait for a relay that has the payload store', async () => {
+  const { clock, relayOf, published, payloads, add } = withPayloads();
   await add(large('a', 10));
   await add(large('b'));
   await add(large('c', 10));
@@ -48,14 +53,18 @@ test('a large row waits for a relay with the payload store, and a missing payloa
   await clock.advance(60_000);
   await relayOf({ payloads }).sweep({ signal });
   assert.deepEqual(sizes(), [10, 3_000_000, 10]);
+});
 
+test('a row whose payload is gone blocks its stream', async () => {
+  const { store, relayOf, payloads, add } = withPayloads();
+  await add(large('a', 10));
   await add(large('d'));
   const ref = store.rows().at(-1)?.row.payload;
   assert.ok(ref !== undefined);
   await payloads.done(ref);
   await relayOf({ payloads }).sweep({ signal });
   const [stuck] = (await relayOf().listFailures()).streams;
-  assert.deepEqual([stuck?.blocked.number, stuck?.blocked.code], [4, 'PAYLOAD_DONE']);
+  assert.deepEqual([stuck?.blocked.number, stuck?.blocked.code], [2, 'PAYLOAD_DONE']);
 });
 
 test('a send that fails in the payload store writes no row and does not affect other sends', async () => {

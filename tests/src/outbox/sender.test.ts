@@ -45,17 +45,22 @@ test('B3: a commit with an unknown result is retried with the same ID and adds o
   assert.deepEqual(await send('k', message('b')), [2]);
 });
 
-test('an invalid message fails only its own send, and a store outage does not use up a number', async () => {
-  let isDown = false;
+function senderWithOutage() {
+  const outage = { isDown: false };
   const { clock, store } = world();
   const { send } = outboxSender(
     store,
     async (work) => {
-      if (isDown) throw storeUnavailable('down');
+      if (outage.isDown) throw storeUnavailable('down');
       return store.transact(work);
     },
     { clock },
   );
+  return { send, outage };
+}
+
+test('an invalid message fails only its own send', async () => {
+  const { send } = senderWithOutage();
   const bad = { ...message('b'), attributes: { goog: 'x' } };
   const large = { ...message(''), data: Buffer.alloc(1_040_000) };
   const answers = await Promise.allSettled([
@@ -70,10 +75,19 @@ test('an invalid message fails only its own send, and a store outage does not us
     answers.map((one) => (one.status === 'fulfilled' ? one.value : (one.reason as { code: string }).code)),
     [[1], 'RESERVED_ATTRIBUTE', 'LIMIT_EXCEEDED', 'INVALID_ATTRIBUTE', 'INVALID_ATTRIBUTE', [2]],
   );
-  isDown = true;
+});
+
+test('a send that fails during a store outage does not use up a number', async () => {
+  const { send, outage } = senderWithOutage();
+  assert.deepEqual(await send('k', message('a')), [1]);
+  outage.isDown = true;
   await assert.rejects(send('k', message('e')), { code: 'STORE_UNAVAILABLE' });
-  isDown = false;
-  assert.deepEqual(await send('k', message('f')), [3]);
+  outage.isDown = false;
+  assert.deepEqual(await send('k', message('f')), [2]);
+});
+
+test('send rejects an empty sequence key', async () => {
+  const { send } = senderWithOutage();
   await assert.rejects(send('', message('f')), {
     name: 'PermanentError',
     code: 'INVALID_MESSAGE',

@@ -161,15 +161,21 @@ test('B27: an oversized, empty or invalid message is rejected without a request'
   assert.equal(requests.length, 0);
 });
 
-test('concurrent publishes share one request, and a single publish is sent without delay', async (t) => {
+test('a single publish is sent without delay', async (t) => {
   const { publisher, requests } = await fake(t, confirm);
   await publisher.publish(out('warm'));
   assert.ok((await turnsDuring(() => publisher.publish(out('alone')))) < 500);
+  assert.deepEqual(requests.map(texts), ['warm', 'alone']);
+});
+
+test('concurrent publishes share one request', async (t) => {
+  const { publisher, requests } = await fake(t, confirm);
+  await publisher.publish(out('warm'));
   assert.deepEqual(await Promise.all([publisher.publish(out('a')), publisher.publish(out('b'))]), [
     'id-0',
     'id-1',
   ]);
-  assert.deepEqual(requests.map(texts), ['warm', 'alone', 'a b']);
+  assert.deepEqual(requests.map(texts), ['warm', 'a b']);
 });
 
 test('B10: publish copies the message, so later changes by the caller have no effect', async (t) => {

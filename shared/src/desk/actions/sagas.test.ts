@@ -38,20 +38,34 @@ async function afterRefusals(
   return { ...world, sagas };
 }
 
-test('parked sagas can be listed, retried and settled, but not canceled after their pivot', async () => {
+async function withParkedTrips() {
   const { sagas, ask, run } = await afterRefusals(trip, { 'a/1': 'ticket', b: 'ticket' });
   const parked = async () =>
     (await ask<{ instances: { name: string }[] }>('sagas list')).instances.map(({ name }) => name).toSorted();
   const notesOf = async (name: string, input: object) =>
     (await run(name, input)).items.map(({ status, note }) => `${status}: ${note}`);
-
-  assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
   const overview = async () => JSON.stringify(await ask('overview'));
+  return { sagas, parked, notesOf, overview };
+}
+
+test('parked saga instances appear in the list and the overview', async () => {
+  const { parked, overview } = await withParkedTrips();
+  assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
   assert.match(await overview(), /shop: 2 saga instances are parked/);
+});
+
+test('canceling a parked saga after its pivot returns tooLate', async () => {
+  const { parked, notesOf } = await withParkedTrips();
   const instances = ['trip/a/1'];
   assert.deepEqual(await notesOf('sagas cancel', { instances }), [
     'changed: the orchestrator returned tooLate',
   ]);
+  assert.deepEqual(await parked(), ['trip/a/1', 'trip/b']);
+});
+
+test('a parked saga continues after it is settled or retried', async () => {
+  const { sagas, parked, notesOf, overview } = await withParkedTrips();
+  const instances = ['trip/a/1'];
   assert.deepEqual(await notesOf('sagas settle', { instances, step: 'ticket', outcome: 'done' }), [
     'done: the orchestrator returned settled',
   ]);
