@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { quiet } from './quiet.ts';
 
-test('waits for what is in flight, and for what that begins', async () => {
+test('the idle wait covers requests in flight and the requests that they start', async () => {
   let inFlight = 1;
   const order: string[] = [];
   setTimeout(() => {
@@ -21,27 +21,27 @@ test('waits for what is in flight, and for what that begins', async () => {
   assert.deepEqual(order, ['first ended', 'second ended', 'quiet']);
 });
 
-/** Ten milliseconds pass from look to look. */
+/** A fake clock that advances 10 ms on every poll. */
 function slowly(): () => number {
   let now = 0;
   return () => (now += 10);
 }
 
-test('rejects when nothing is answered for its limit, and says how much is left', async () => {
+test('the idle wait rejects with the request count if nothing finishes within the limit', async () => {
   await assert.rejects(
     quiet(() => 3, 200, slowly()),
     /^Error: 3 requests are still in flight after 220 ms$/,
   );
 });
 
-test('waits longer than its limit for many that are answered one after the other', async () => {
+test('the idle wait continues past its limit while requests keep finishing', async () => {
   let looks = 0;
-  // One at every tenth look, which is half of the limit.
+  // One request finishes every tenth poll, which is half of the limit.
   await quiet(() => Math.max(20 - Math.floor((looks += 1) / 10), 0), 200, slowly());
   assert.ok(looks * 10 > 5 * 200, `${looks} looks`);
 });
 
-test('comes to an end where each answer causes another request', async () => {
+test('the idle wait gives up after ten times its limit if every response causes a new request', async () => {
   let looks = 0;
   await assert.rejects(
     quiet(() => 1 + ((looks += 1) % 2), 200, slowly()),
@@ -49,7 +49,7 @@ test('comes to an end where each answer causes another request', async () => {
   );
 });
 
-test('a look that comes late because this process got no time is no silence', async () => {
+test('the idle wait does not count time in which this process was stalled toward its limit', async () => {
   let [looks, now] = [0, 0];
   await quiet(
     () => ((looks += 1) < 5 ? 1 : 0),

@@ -1,31 +1,35 @@
 /**
- * Waiting until nothing is in flight in the stack: a clock that is moved does so between its steps.
+ * Waits until nothing is in flight in the stack. A clock move does this between its steps.
  *
- * What counts are the requests that the stack itself has sent (pushes, tasks, sweeps), and the calls that Firestore
- * still computes. A pull client that holds a message is not seen here: whether it still works on it is
- * known to that client alone.
+ * It counts the requests that the stack has sent (pushes, tasks and sweeps) and the calls that Firestore is still
+ * processing. It does not count messages held by pull clients, because only the client knows whether it is still
+ * working on them.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 
-/** Turns of the event loop without anything in flight: a request that was just answered may cause another. */
+/**
+ * The number of consecutive idle event loop turns to require, because a request that just finished may start another.
+ */
 const QUIET_TURNS = 4;
 
 /**
- * How many turns are made at once while something is in flight: an answer from this process or from a neighbour mostly
- * comes within them, where a timer would let it lie for one to two milliseconds, longer than the request took. Beyond
- * them the target is slow, and has the processor to itself between two looks. Counted in turns, not in time, so that a
- * busy machine does not use them up.
+ * The number of event loop turns to poll without sleeping while requests are in flight. A local response usually
+ * arrives within these turns, and a timer would delay it by 1 to 2 ms, which is longer than the request took. After
+ * that, polling sleeps to leave the CPU to the slow target. The budget is in turns instead of time, so that a busy
+ * machine does not use it up.
  */
 const EAGER_TURNS = 100;
 
-/** Of the limit: so many times it may last in all, for what is answered and causes more without an end. */
+/** The total wait is capped at this multiple of the limit, in case responses keep causing new requests. */
 const MOST_LIMITS = 10;
-/** A look that comes later than this shows that this process got no time: what it waits for is not silent for that. */
+/**
+ * A longer gap between polls means that this process was stalled, so the extra time does not count toward the limit.
+ */
 const LONGEST_LOOK_MS = 100;
 
 /**
- * Rejects with the number of requests that are left when for `limitMs` of real time none was sent or answered, or after
- * ten times that. `now`: milliseconds of real time, monotonic.
+ * Rejects with the number of remaining requests if that number does not change for `limitMs` of real time, or after ten
+ * times `limitMs` in total. `now` returns monotonic real time in milliseconds.
  */
 export async function quiet(
   inFlight: () => number,

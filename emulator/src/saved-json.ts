@@ -1,7 +1,7 @@
 /**
- * Readers of saved state, which may have been edited by hand. Each takes a value and its place, as in
- * `pubsub.subscriptions[2].ackDeadlineSeconds`, and gives the value as the servers keep it, or throws an error of one
- * line that names both. Nothing is passed over: a field that is not known is refused.
+ * Readers for saved state, which may have been edited by hand. Each reader takes a value and its location, such as
+ * `pubsub.subscriptions[2].ackDeadlineSeconds`. It returns the value in the servers' internal form, or throws a
+ * one-line error that gives the location and the value. Unknown fields are rejected.
  */
 import protobuf from 'protobufjs';
 import { kindOf } from './edge/proto-json.ts';
@@ -17,13 +17,13 @@ import {
 import { largeMap } from './large-map.ts';
 import type { Steps } from './steps.ts';
 
-/** `value` is undefined where there is none. */
+/** `value` is undefined if the field is absent. */
 export type Read<T> = (value: unknown, place: string) => T;
 type Shape = Readonly<Record<string, Read<unknown>>>;
 
 export class SavedError extends Error {
   constructor(message: string) {
-    // What the service says of a name or a value may have line ends of its own.
+    // Keep the message on one line, because a server's validation error may contain line breaks.
     super(message.replace(/\s*[\n\r\u2028\u2029]\s*/g, ' '));
     this.name = 'SavedError';
   }
@@ -41,17 +41,17 @@ function shown(value: unknown): string {
   try {
     text = JSON.stringify(value) ?? String(value);
   } catch {
-    // A cycle, or a number without a form in JSON.
+    // JSON.stringify throws for a cycle or a bigint.
     text = String(value);
   }
   return text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
 }
 
-/** The place of a field. */
+/** Returns the location of a field within the object at `place`. */
 export const at = (place: string, field: string): string =>
   /^[A-Za-z_][A-Za-z0-9_]*$/.test(field) ? `${place}.${field}` : `${place}[${JSON.stringify(field)}]`;
 
-/** What a check of the service says, with the place before it. */
+/** Runs a server validation, and rethrows its StatusError as a SavedError that starts with the location. */
 export function accepted<T>(place: string, check: () => T): T {
   try {
     return check();
@@ -61,7 +61,7 @@ export function accepted<T>(place: string, check: () => T): T {
   }
 }
 
-/** An object with these fields and no others. */
+/** Returns a reader for an object with these fields and no others. */
 export function record<S extends Shape>(
   shape: S,
 ): Read<{ readonly [Field in keyof S]: ReturnType<S[Field]> }> {
@@ -100,12 +100,12 @@ export function list<T>(read: Read<T>): Read<readonly T[]> {
   };
 }
 
-/** Reads the items of a list, one in each step, and hands each to `take` with its place. */
+/** Reads one list item per step and passes it to `take` with its location. */
 export type LongList<T> = (take: (item: T, place: string) => unknown) => Steps;
 
 /**
- * A list that may have millions of items, or be left out. No two items may have the same `key` field, or without one be
- * equal. Its items are read, and refused, only when the result is called.
+ * Returns a reader for an optional list that may have millions of items. Items must be unique, by their `key` field if
+ * `key` is given. They are only read and validated when the result is called.
  */
 export function longList<T>(read: Read<T>, key?: keyof T & string): Read<LongList<T>> {
   return (value = [], place) => {
@@ -170,7 +170,7 @@ export const number: Read<number> = (value, place) => {
   throw refused(place, value, 'a number');
 };
 
-/** An object whose values are strings. */
+/** Reads an object whose values are strings. */
 export const strings: Read<Readonly<Record<string, string>>> = (value, place) => {
   const given = object(value, place);
   for (const [name, each] of Object.entries(given)) {
@@ -182,7 +182,7 @@ export const strings: Read<Readonly<Record<string, string>>> = (value, place) =>
 export const bytes: Read<Buffer> = (value, place) => {
   if (typeof value === 'string' && value.length % 4 === 0) {
     const decoded = Buffer.from(value, 'base64');
-    // What is not base64 is passed over while decoding, and missing in the length.
+    // Decoding skips invalid characters, so detect them by checking the decoded length.
     const padding = value.endsWith('==') ? 2 : value.endsWith('=') ? 1 : 0;
     if (decoded.length === (value.length / 4) * 3 - padding) return decoded;
   }
@@ -195,7 +195,7 @@ export const time: Read<Timestamp> = (value, place) => {
   throw refused(place, value, 'a time as in 2030-01-31T23:59:59.123Z');
 };
 
-/** Milliseconds since the epoch. */
+/** Reads a timestamp as milliseconds since the epoch. */
 export const timeMs: Read<number> = (value, place) => {
   const { seconds, nanos } = time(value, place);
   return Number(seconds) * 1000 + nanos / 1_000_000;
@@ -215,12 +215,15 @@ const BY_KIND: Readonly<Record<string, readonly [Read<unknown>, absent: unknown]
   Duration: [duration, null],
 };
 
-/** The fields of a resource by its descriptor, read from Google's JSON form as a method gets them from a request. */
+/**
+ * Returns a reader for each field of a protobuf type. They convert Google's JSON format to the form that a method
+ * receives in a request.
+ */
 export function shapeOf<Message>(type: protobuf.Type): {
   [Field in keyof Message]-?: Read<Required<Message>[Field]>;
 } {
   const readers = type.fieldsArray.flatMap((field) => {
-    // Other kinds occur only within settings that the servers refuse.
+    // Other field types only occur in settings that the servers reject.
     const [read, absent] = field.map ? [strings, {}] : (readerOf(field) ?? []);
     if (read === undefined) return [];
     return [
@@ -241,10 +244,10 @@ function readerOf(field: protobuf.Field): (typeof BY_KIND)[string] | undefined {
     : BY_KIND[kindOf(field)];
 }
 
-/** Milliseconds since the epoch as RFC 3339, to the microsecond. */
+/** Formats milliseconds since the epoch as RFC 3339, with microsecond precision. */
 export const writeMs = (ms: number): string => writeMicros(Math.floor(ms * 1000));
 
-/** Microseconds since the epoch as RFC 3339. */
+/** Formats microseconds since the epoch as RFC 3339. */
 export function writeMicros(micros: number): string {
   const seconds = Math.floor(micros / 1_000_000);
   return writeTimestamp({ seconds: String(seconds), nanos: (micros - seconds * 1_000_000) * 1000 });
@@ -252,13 +255,16 @@ export function writeMicros(micros: number): string {
 
 export { writeDuration, writeTimestamp };
 
-/** A list whose items are converted while it is written (large-json.ts). They must not change meanwhile. */
+/**
+ * Returns a list whose items are converted while it is written (see large-json.ts). The items must not change until
+ * then.
+ */
 export const lazily = <T>(
   items: readonly T[],
   save: (item: T, index: number) => unknown,
 ): Iterable<unknown> => (items.length === 0 ? [] : items.values().map(save));
 
-/** The fields that say something: without those that are empty, false, zero or not set. */
+/** Returns the fields without those that are empty, false, zero or unset. */
 export function meaningful(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
   const kept: Record<string, unknown> = {};
   for (const name in fields) if (!isEmpty(fields[name])) kept[name] = fields[name];

@@ -63,7 +63,7 @@ async function serversOf(t: TestContext) {
   return { clock, parts, held };
 }
 
-test('a server builds a state item by item, and neither holds it nor sets a timer before it is applied', async (t) => {
+test('prepare builds a state step by step and changes nothing until the state is applied', async (t) => {
   const { clock, parts, held } = await serversOf(t);
   const prepared = parts.map(([server, saved]) => {
     const preparing = server.prepare(saved);
@@ -75,7 +75,7 @@ test('a server builds a state item by item, and neither holds it nor sets a time
   assert.deepEqual([held(), clock.timers()], [[COUNT, COUNT, COUNT], 2]);
 });
 
-test('1,000 documents, 1,000 messages and 1,000 tasks are loaded in milliseconds, and reset in fewer', async (t) => {
+test('loading or resetting 1,000 documents, messages and tasks takes under 500 ms of CPU time', async (t) => {
   const { clock, parts, held } = await serversOf(t);
   const timed = (act: (typeof parts)[number] extends infer P ? (part: P) => void : never): Promise<number> =>
     cpuMillisecondsDuring(() => {

@@ -1,8 +1,10 @@
 /**
- * Connections of the requests that the stack sends by itself, pushes and tasks. They go to this machine alone, unless it is
- * configured otherwise, and an idle one is closed long before a target would: Node closes after 5 s, others after 2 s. A
- * request that is sent while the target closes would fail although the target is well, and its repetition waits on a clock
- * that may stand still.
+ * HTTP agents for the stack's outgoing requests, such as pushes and tasks. They only connect to this machine unless
+ * configured otherwise.
+ *
+ * An idle connection is closed well before a target would close it (Node does after 5 s, other servers after 2 s).
+ * Otherwise a request could fail because a healthy target closes the connection at that moment, and its retry might
+ * wait on a frozen clock.
  */
 import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
@@ -10,9 +12,9 @@ import { loopbackLookup } from './loopback.ts';
 
 const IDLE_MS = 1_000;
 
-/** By the protocol of a URL. The caller destroys them. */
+/** Returns one agent per URL protocol. The caller must destroy them. */
 export function sendingAgents(remoteTargets: boolean): Readonly<Record<'http:' | 'https:', Agent>> {
-  // For a connection in use the limit says nothing.
+  // The timeout only affects idle connections.
   const options = { keepAlive: true, timeout: IDLE_MS, ...(!remoteTargets && { lookup: loopbackLookup }) };
   return { 'http:': new Agent(options), 'https:': new TlsAgent(options) };
 }

@@ -1,15 +1,15 @@
 /**
- * What a piece of work took, for tests that must not depend on how busy the machine is: a process that is kept waiting
- * for a processor makes no turns and uses no CPU time.
+ * Measures work in event loop turns or CPU time, for tests that must not depend on machine load. Neither measure grows
+ * while the process is waiting for a CPU.
  */
 import { readFileSync } from 'node:fs';
 
-/** Kernel ticks a second: `USER_HZ`, 100 on every Linux that Node runs on. */
+/** Kernel ticks per second: `USER_HZ`, which is 100 on every Linux that Node runs on. */
 const TICKS = 100;
 
 /**
- * How many turns this process's event loop made while `work` ran, counted at most once a millisecond: on an idle
- * machine about the milliseconds that `work` waited. Judges a wait; what computes makes few turns.
+ * Counts this process's event loop turns while `work` runs, at most one per millisecond. On an idle machine, that is
+ * about the number of milliseconds that `work` waited. Use it to measure waiting, because computation makes few turns.
  *
  * @example
  * ```ts
@@ -27,7 +27,10 @@ export async function turnsDuring(work: () => Promise<unknown>): Promise<number>
   return turns;
 }
 
-/** Milliseconds of CPU time, of all threads of this process, that `work` took. Judges what computes. */
+/**
+ * Returns the milliseconds of CPU time that all threads of this process used while `work` ran. Use it to measure
+ * computation.
+ */
 export async function cpuMillisecondsDuring(work: () => unknown): Promise<number> {
   const before = process.cpuUsage();
   await work();
@@ -36,8 +39,8 @@ export async function cpuMillisecondsDuring(work: () => unknown): Promise<number
 }
 
 /**
- * Milliseconds of CPU time that the processes took that this one has started, and that ended while `work` ran; undefined
- * where the system does not say, which is everywhere but on Linux.
+ * Returns the milliseconds of CPU time used by the child processes that exited while `work` ran. Returns undefined on
+ * systems other than Linux.
  */
 export async function childrensCpuMillisecondsDuring(
   work: () => Promise<unknown>,
@@ -50,7 +53,7 @@ export async function childrensCpuMillisecondsDuring(
 
 function childrensTicks(): number | undefined {
   try {
-    // After the name in brackets: cutime and cstime are fields 16 and 17 of proc(5).
+    // cutime and cstime are fields 16 and 17 in proc(5). The split starts after the process name in parentheses.
     const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     return Number(fields[13]) + Number(fields[14]);
   } catch {

@@ -1,26 +1,26 @@
 /**
- * The state of the Pub/Sub server as plain JSON data, and how it is put in place. Resources have Google's JSON form; what
- * is empty, zero or false may be left out, and `{}` is a server that holds nothing.
+ * Saves and restores the state of the Pub/Sub server as plain JSON data. Resources use Google's JSON format. Empty,
+ * zero and false fields may be omitted, and `{}` is an empty server.
  *
- *     topics[]          Topic, and `retained`: IDs of the messages that the topic retains
- *     subscriptions[]   Subscription, and
- *       unacknowledged[]  { messageId, failures, countedFailures } in the order in which they wait. Failures are nacks and
- *                         expired deadlines; those that count are the ones under a dead-letter policy
- *       idle              for how long it had not been used, as a duration; only where it can expire. The time between
- *                         saving and loading does not count, so that a state that is kept in a file does not wear out
- *       acknowledged      IDs of the acknowledged messages that it retains
- *     schemas[]         { name, revisions }: each a Schema without its name, the oldest first
- *     snapshots[]       Snapshot, and `messages`: IDs
- *     … each of these but messages may have `iamPolicy`, a google.iam.v1.Policy
- *     messages[]        PubsubMessage: data in base64, publish time as RFC 3339. One that nothing names is not kept
- *     nextMessageId     no message ID below it comes again
+ *     topics[]          Topic, plus `retained`: the IDs of the messages that the topic retains
+ *     subscriptions[]   Subscription, plus:
+ *       unacknowledged[]  { messageId, failures, countedFailures } in backlog order. Failures are nacks and expired
+ *                         deadlines. Counted failures are those that happened under a dead-letter policy
+ *       idle              the idle time as a duration, only if the subscription can expire. The time between saving
+ *                         and loading does not count, so a subscription does not expire while it is stored in a file
+ *       acknowledged      the IDs of the acknowledged messages that the subscription retains
+ *     schemas[]         { name, revisions }: each revision is a Schema without its name, oldest first
+ *     snapshots[]       Snapshot, plus `messages`: message IDs
+ *     messages[]        PubsubMessage with base64 data and an RFC 3339 publish time. Unreferenced messages are dropped
+ *     nextMessageId     no lower message ID is issued again
  *
- * A topic that was deleted is `_deleted-topic_`, as in the service. Limits of publish requests do not hold for messages
- * here: a dead letter is larger than what was published.
+ * Topics, subscriptions, schemas and snapshots may have an `iamPolicy`, which is a google.iam.v1.Policy. A deleted
+ * topic is named `_deleted-topic_`, as in the service. Publish limits do not apply to saved messages, because a dead
+ * letter is larger than the published message.
  *
- * Leases and backoffs are not kept. What was delivered and not settled waits again, in its place in the order, and that
- * delivery does not count as failed: it was neither nacked nor did its deadline pass, so that no restart takes a message
- * nearer to a dead-letter topic. Ack IDs of before are stale.
+ * Leases and backoffs are not saved. An outstanding message returns to its position in the backlog, and its ack ID
+ * becomes stale. That delivery does not count as a failure, so a restart never moves a message closer to a dead-letter
+ * topic.
  */
 import { status } from '@grpc/grpc-js';
 import { toJson } from '../edge/proto-json.ts';
@@ -71,7 +71,7 @@ export function capturePubsub(registry: Registry): object {
       topic,
       labels: filled(labels),
       expireTime: writeMs(timestampMs(expireTime)),
-      // Copied, because a publish adds to them.
+      // Copy the list, because a later publish appends to it.
       messages: idsOf([...registry.snapshots.messages(name)]),
       iamPolicy: policyOf(name),
     }),
@@ -87,8 +87,11 @@ export function capturePubsub(registry: Registry): object {
 }
 
 /**
- * Reads what was saved; throws an error of one line. What it gives replaces all that the server holds: open calls end with
- * UNAVAILABLE, as at a restart, and pushes in flight settle nothing; those of loaded push subscriptions begin.
+ * Parses a saved state and returns a function that replaces the server's state with it. Throws a one-line error for
+ * invalid data.
+ *
+ * The replacement acts like a restart. Open calls fail with UNAVAILABLE, pushes in flight are dropped without being
+ * settled, and the loaded push subscriptions start pushing.
  */
 export function* preparePubsub(registry: Registry, saved: unknown): Steps<() => void> {
   const parsed = yield* parsePubsub(saved, registry.signs);
@@ -108,17 +111,17 @@ function replacePubsub(
   for (const { snapshot, messages } of snapshots) registry.snapshots.restore(snapshot, messages);
   for (const add of subscriptions) add();
   for (const { name, policy } of policies) {
-    // A snapshot may have expired since.
+    // A snapshot may have expired since the state was saved.
     if (registry.exists(name)) registry.policies.restore(registry.resource(name).holder, policy);
   }
 }
 
-/** Without the state, which follows from them. */
+/** Omits the `state` field, because it is derived from the settings. */
 const saveSettings = (type: 'Topic' | 'Subscription', resource: object): object =>
   toJson(pubsubType(type), { ...resource, state: null });
 
 function saveWaiting(entries: readonly Entry[]): Iterable<unknown> {
-  // Copied now, because they change.
+  // Copy the failure counts now, because they may change while the list is being written.
   const failed = new Map<Entry, object>();
   for (const entry of entries) {
     const { failures, countedFailures } = entry;
@@ -127,7 +130,7 @@ function saveWaiting(entries: readonly Entry[]): Iterable<unknown> {
   return lazily(entries, (entry) => ({ messageId: entry.message.messageId, ...failed.get(entry) }));
 }
 
-/** Each message once, however many lists hold it. */
+/** Yields each message once, even if several lists contain it. */
 function* saveMessages(lists: readonly (readonly Stored[])[]): Generator<object | undefined> {
   const seen = largeMap<string, true>();
   for (const stored of lists.values().flatMap((list) => list)) {

@@ -25,7 +25,7 @@ async function drain({ pull, ack }: TestServer, subscription = SUB): Promise<str
   return texts(got);
 }
 
-test('seeking to the past replays what a subscription retains of acknowledged messages', async (t) => {
+test("seeking to a past time replays the subscription's retained acknowledged messages", async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const { pubsub, publish } = running;
@@ -44,7 +44,7 @@ test('seeking to the past replays what a subscription retains of acknowledged me
   assert.equal(await drain(running), 'a,b,c', 'a sought message is retained as well');
 });
 
-test('seeking to the future purges, takes back what is outstanding, and does not touch later messages', async (t) => {
+test('seeking to a future time purges waiting and outstanding messages but not later publishes', async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const { publish, pull, ack, server, pubsub } = running;
@@ -61,7 +61,7 @@ test('seeking to the future purges, takes back what is outstanding, and does not
   assert.equal(clock.timers(), 0);
 });
 
-test('replays in order per key, also what was backing off or outstanding', async (t) => {
+test("a seek replays a key's messages in order, including outstanding messages and those in backoff", async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const { publish, pull, nack, ack, pubsub } = running;
@@ -79,7 +79,7 @@ test('replays in order per key, also what was backing off or outstanding', async
   assert.equal(await drain(running), '1,2,3,4');
 });
 
-test('a topic retains for every subscription, for later ones and through their filters', async (t) => {
+test('a subscription can seek to messages that the topic retained before it was created', async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const { pubsub, call, publish, create } = running;
@@ -100,7 +100,7 @@ test('a topic retains for every subscription, for later ones and through their f
   }
 });
 
-test('what is retained of acknowledged messages ends with the retention', async (t) => {
+test('a seek does not replay acknowledged messages that are older than the retention', async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const options = { retainAckedMessages: true, messageRetentionDuration: { seconds: 600 } };
@@ -112,7 +112,7 @@ test('what is retained of acknowledged messages ends with the retention', async 
   assert.equal(await drain(running), '');
 });
 
-test('snapshots keep the backlog of their moment and what is published later', async (t) => {
+test('seeking to a snapshot replays its backlog and all messages published since', async (t) => {
   const clock = manualClock(START);
   const running = await testServer(t, clock);
   const { pubsub, call, publish, pull, ack, create } = running;
@@ -147,7 +147,7 @@ test('snapshots keep the backlog of their moment and what is published later', a
   await assert.rejects(pubsub.subscription(SUB).seek('before'), { code: 5 });
 });
 
-test('snapshots expire, and belong to one topic', async (t) => {
+test('a snapshot expires after 7 days and cannot be used by a subscription of another topic', async (t) => {
   const clock = manualClock(START);
   const { pubsub, call, publish, create } = await testServer(t, clock);
   await create('orders', SUB);
@@ -162,7 +162,7 @@ test('snapshots expire, and belong to one topic', async (t) => {
   await assert.rejects(pubsub.subscription(SUB).seek('mine'), { code: 5 });
 });
 
-test('a detached subscription has no backlog, gets nothing more, and cannot be pulled, sought or snapshot', async (t) => {
+test('a detached subscription has no backlog and rejects pull, seek and snapshot requests', async (t) => {
   const running = await testServer(t, manualClock(START));
   const { pubsub, publish, pull, server, call } = running;
   await running.create('orders', SUB);
@@ -207,7 +207,7 @@ test('detaching ends open streams and pushes', async (t) => {
   assert.equal(server.stats().backlog, 0);
 });
 
-test('a purge frees a stream for what comes next, and a replay reaches it by itself', async (t) => {
+test('an open stream keeps receiving messages after a seek purges or replays the backlog', async (t) => {
   const clock = manualClock(START);
   const { pubsub, create, publish, stream, server } = await testServer(t, clock);
   await create('orders', SUB, { retainAckedMessages: true });

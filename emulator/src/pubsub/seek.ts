@@ -1,6 +1,6 @@
 /**
- * Seek: sets a subscription's backlog to what is retained from a time on, or to a snapshot. What was delivered and not
- * acknowledged is taken back, so that its ack IDs are stale and all messages come again in the order of publishing.
+ * Implements Seek, which resets a subscription's backlog to a snapshot or to the retained messages from a given time.
+ * Outstanding deliveries are revoked, so their ack IDs become stale. Messages are redelivered in publish order.
  * https://cloud.google.com/pubsub/docs/replay-overview
  */
 import { status } from '@grpc/grpc-js';
@@ -13,8 +13,8 @@ import type { Timestamp } from './wire.ts';
 export type SeekRequest = Readonly<{ subscription: string; time?: Timestamp | null; snapshot?: string }>;
 
 /**
- * Throws NOT_FOUND for what does not exist, INVALID_ARGUMENT without a target, FAILED_PRECONDITION for a detached
- * subscription and for a snapshot of another topic.
+ * Throws NOT_FOUND for a missing subscription or snapshot, and INVALID_ARGUMENT if the request has no time or snapshot.
+ * Throws FAILED_PRECONDITION for a detached subscription or a snapshot of another topic.
  */
 export function seek(registry: Registry, { subscription, time, snapshot }: SeekRequest): void {
   const state = registry.subscription(subscription);

@@ -1,4 +1,4 @@
-/** The methods of google.pubsub.v1.Subscriber about snapshots and seeking. */
+/** The snapshot and seek methods of google.pubsub.v1.Subscriber. */
 import type { UntypedServiceImplementation } from '@grpc/grpc-js';
 import { invalidArgument } from '../edge/status.ts';
 import { assertLabels } from './labels.ts';

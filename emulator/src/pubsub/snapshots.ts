@@ -1,6 +1,6 @@
 /**
- * Snapshots: what a subscription had not acknowledged when the snapshot was made, and everything published to its
- * topic since. A snapshot ends seven days after the publish time of its oldest message, and is forgotten then.
+ * Stores snapshots. A snapshot holds the messages that a subscription had not acknowledged at its creation, plus all
+ * messages published to the topic since. It is deleted seven days after the publish time of its oldest message.
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
@@ -13,19 +13,19 @@ const LIFETIME_MS = 7 * 86_400_000;
 const SHORTEST_MS = 3_600_000;
 
 export type Snapshots = Readonly<{
-  /** Throws ALREADY_EXISTS, and FAILED_PRECONDITION for one that would end within the hour. */
+  /** Throws ALREADY_EXISTS, or FAILED_PRECONDITION if the snapshot would expire within an hour. */
   create(name: string, topic: string, labels: Snapshot['labels'], backlog: readonly Stored[]): Snapshot;
-  /** These throw NOT_FOUND, or INVALID_ARGUMENT for a name that cannot be. */
+  /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   get(name: string): Snapshot;
   messages(name: string): readonly Stored[];
-  /** What stands for the snapshot as long as there is one. */
+  /** Returns the object that the snapshot's IAM policy is attached to. */
   holder(name: string): object;
   replace(snapshot: Snapshot): Snapshot;
   remove(name: string): void;
   list(): readonly Snapshot[];
   published(topic: string, stored: readonly Stored[]): void;
   topicDeleted(topic: string): void;
-  /** As it was saved. */
+  /** Adds a snapshot from saved state. */
   restore(snapshot: Snapshot, messages: Iterable<Stored>): void;
   clear(): void;
 }>;

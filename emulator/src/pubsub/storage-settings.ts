@@ -1,15 +1,18 @@
 /**
- * Where a topic's messages may lie and with which key they are encrypted: checked and given back. This server has one
- * place, which is no region, and encrypts nothing, so both change nothing else.
+ * Validates a topic's storage regions and encryption key. The emulator stores and returns these settings, but they have
+ * no effect, because it has no regions and does not encrypt.
  */
 import { invalidArgument } from '../edge/status.ts';
 import type { StoragePolicy } from './wire.ts';
 
-/** As in `europe-west1` and `northamerica-northeast2`. */
+/** Matches region names such as `europe-west1` and `northamerica-northeast2`. */
 const REGION = /^[a-z]+-[a-z]+\d+$/;
 const KEY = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/;
 
-/** Throws INVALID_ARGUMENT for what names no region: "An empty list […] is not a valid configuration" (pubsub.proto). */
+/**
+ * Throws INVALID_ARGUMENT for a malformed region or an empty list: "An empty list […] is not a valid configuration"
+ * (pubsub.proto).
+ */
 export function storagePolicy(given: StoragePolicy | null): StoragePolicy | null {
   if (given === null) return null;
   const { allowedPersistenceRegions: regions, enforceInTransit = false } = given;
@@ -23,7 +26,7 @@ export function storagePolicy(given: StoragePolicy | null): StoragePolicy | null
   return { allowedPersistenceRegions: [...regions], enforceInTransit };
 }
 
-/** Throws INVALID_ARGUMENT unless it is '' or has the form of a key's name. */
+/** Throws INVALID_ARGUMENT unless the value is empty or a well-formed KMS key name. */
 export function kmsKeyName(given: string): string {
   if (given === '' || KEY.test(given)) return given;
   throw invalidArgument(

@@ -1,10 +1,10 @@
-/** Messages as a topic, a subscription or a snapshot keeps them. */
+/** Messages as they are stored by a topic, a subscription or a snapshot. */
 import { messageBytes } from './publish-limits.ts';
 import { timestamp, type PubsubMessage } from './wire.ts';
 
 export type Stored = Readonly<{ message: PubsubMessage; publishTimeMs: number; bytes: number }>;
 
-/** The published messages with their IDs and publish time. */
+/** Assigns IDs and the publish time to published messages. */
 export function store(
   messages: readonly PubsubMessage[],
   publishTimeMs: number,
@@ -12,14 +12,14 @@ export function store(
 ): readonly Stored[] {
   const publishTime = timestamp(publishTimeMs);
   return messages.map(({ data, attributes, orderingKey }) => {
-    // Copied, because the bytes are a window on the whole request, which they would keep in memory.
+    // Copy the data, because it is a view into the request's buffer and would keep the whole request in memory.
     const copy = Buffer.from(data);
     const message = { data: copy, attributes, messageId: nextMessageId(), publishTime, orderingKey };
     return { message, publishTimeMs, bytes: messageBytes(message) };
   });
 }
 
-/** Each message once, in the order of publishing: IDs count up. */
+/** Merges the lists in publish order, which is ID order, and removes duplicates. */
 export function inOrder(...lists: readonly Iterable<Stored>[]): readonly Stored[] {
   const all = new Map<string, Stored>();
   for (const list of lists) {
@@ -34,13 +34,13 @@ const compareIds = (a: string, b: string): number => a.length - b.length || (a <
 
 export type Retained = Readonly<{
   add(stored: Stored): void;
-  /** What is younger than the retention. */
+  /** Returns the messages that are still within the retention period. */
   all(): readonly Stored[];
-  /** Keeps the set itself, and changes it. */
+  /** Replaces the messages. Takes ownership of the set and mutates it. */
   replace(stored: Set<Stored>): void;
 }>;
 
-/** Messages that are kept for `retentionMs()` after they were published; 0 keeps none. */
+/** Creates a store that keeps messages for `retentionMs()` after their publish time. A retention of 0 keeps nothing. */
 export function retained(now: () => number, retentionMs: () => number): Retained {
   let kept = new Set<Stored>();
   const isOver = ({ publishTimeMs }: Stored): boolean => now() - publishTimeMs > retentionMs();
@@ -48,7 +48,7 @@ export function retained(now: () => number, retentionMs: () => number): Retained
     add(stored) {
       if (retentionMs() === 0) return kept.clear();
       kept.add(stored);
-      // The oldest come first, nearly: what is not, goes a little later.
+      // The set is roughly in publish order. A message that is out of order is dropped slightly later.
       for (const first of kept) {
         if (!isOver(first)) break;
         kept.delete(first);

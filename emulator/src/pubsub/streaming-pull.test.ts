@@ -16,7 +16,7 @@ import type { ReceivedMessage, StreamingPullRequest, StreamingPullResponse } fro
 const SUB = 'orders-sub';
 const message = (content: string) => ({ data: Buffer.from(content) });
 
-/** Opens a stream and collects what comes on it. */
+/** Opens a stream and records its responses. */
 function open(t: TestContext, { stream: start }: TestServer, request: Partial<StreamingPullRequest> = {}) {
   const stream: Stream = start();
   const responses: StreamingPullResponse[] = [];
@@ -33,7 +33,7 @@ function open(t: TestContext, { stream: start }: TestServer, request: Partial<St
   return { stream, responses, received, ends };
 }
 
-test('receives five thousand messages with the real client, each once, and keeps nothing', async (t) => {
+test('the Node client receives 5,000 messages once each and leaves no backlog', async (t) => {
   const { pubsub, server } = await testServer(t, manualClock());
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription(SUB);
@@ -56,7 +56,7 @@ test('receives five thousand messages with the real client, each once, and keeps
   assert.ok(took < 5000, `${took} ms of CPU time`);
 });
 
-test('delivers within a few turns of the event loop after the publish', async (t) => {
+test('a stream delivers a message within a few event loop turns of the publish', async (t) => {
   const running = await testServer(t);
   await running.create('orders', SUB);
   const { stream, received } = open(t, running);
@@ -77,7 +77,7 @@ test('delivers within a few turns of the event loop after the publish', async (t
   assert.ok(median < 25, `${median} turns`);
 });
 
-test('sends the properties of the subscription first and answers keep-alive requests', async (t) => {
+test('a stream sends the subscription properties first and responds to keep-alive requests', async (t) => {
   const running = await testServer(t);
   await running.create('orders', SUB, { enableMessageOrdering: true });
   await running.publish('orders', message('a'));
@@ -93,7 +93,7 @@ test('sends the properties of the subscription first and answers keep-alive requ
   await until(() => responses.length === before + 1);
 });
 
-test('keeps to the outstanding messages that the client allows', async (t) => {
+test('a stream respects maxOutstandingMessages', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB);
   await running.publish('orders', ...['a', 'b', 'c', 'd', 'e'].map(message));
@@ -111,7 +111,7 @@ test('keeps to the outstanding messages that the client allows', async (t) => {
   assert.equal(running.server.stats().outstanding, 2);
 });
 
-test('keeps to the outstanding bytes, and delivers a message that is larger alone', async (t) => {
+test('a stream respects maxOutstandingBytes and delivers a larger message by itself', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB);
   const sizes = [600, 300, 200, 5000, 10];
@@ -130,7 +130,7 @@ test('keeps to the outstanding bytes, and delivers a message that is larger alon
   await until(() => received.length === 6);
 });
 
-test('uses the deadline of the stream, and takes new ones on the stream', async (t) => {
+test('a stream uses its own ack deadline and accepts deadline changes while it is open', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB);
@@ -153,7 +153,7 @@ test('uses the deadline of the stream, and takes new ones on the stream', async 
   assert.equal(texts(received), 'a,b,b,a');
 });
 
-test('refuses bad first requests with the reason as the status of the stream', async (t) => {
+test('an invalid first request ends the stream with the matching status code', async (t) => {
   const running = await testServer(t);
   await running.create('orders', SUB);
   await running.create('orders', 'push-sub', { pushConfig: { pushEndpoint: 'http://127.0.0.1:1/' } });
@@ -171,7 +171,7 @@ test('refuses bad first requests with the reason as the status of the stream', a
   }
 });
 
-test('ends cleanly with the client, and what was delivered can still be acknowledged', async (t) => {
+test('a stream that the client closes ends without an error, and its messages can still be acked', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   await running.create('orders', SUB);
@@ -188,7 +188,7 @@ test('ends cleanly with the client, and what was delivered can still be acknowle
   assert.deepEqual((await running.pull(SUB)).map(text).toSorted(), ['b', 'c']);
 });
 
-test('ends with an error when the subscription is deleted, turned to push, or the server closes', async (t) => {
+test('a stream fails when the subscription is deleted or switched to push, or the server closes', async (t) => {
   const running = await testServer(t);
   await running.create('orders', SUB);
   const deleted = open(t, running);
@@ -208,7 +208,7 @@ test('ends with an error when the subscription is deleted, turned to push, or th
   await until(() => closed.ends.includes(14));
 });
 
-test('shares a backlog among streams', async (t) => {
+test('messages are distributed evenly among several streams', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB);
   const streams = [1, 2, 3].map(() => open(t, running));

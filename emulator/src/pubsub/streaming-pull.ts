@@ -1,9 +1,9 @@
 /**
- * One StreamingPull call: sends what the subscription delivers to it, within the outstanding messages and bytes
- * that its client allows, and takes acknowledgements and new deadlines on the same stream.
+ * Implements one StreamingPull call. It sends messages within the client's limits on outstanding messages and bytes,
+ * and receives acks and deadline changes on the same stream.
  *
- * When the stream ends its deliveries stay leased until their deadlines: the client may still acknowledge them
- * by unary calls, as the client libraries do while they close. What a cancelled stream had not sent yet is given back.
+ * When the stream ends, its messages stay leased until their deadlines, because client libraries ack through unary
+ * calls while they close. If the stream is cancelled, messages that were not sent yet return to the backlog.
  */
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { invalidArgument } from '../edge/status.ts';
@@ -19,7 +19,7 @@ import type { Confirmation, StreamingPullRequest, StreamingPullResponse, Subscri
 
 export type StreamingPullCall = ServerDuplexStream<StreamingPullRequest, StreamingPullResponse>;
 
-/** A long backlog goes to the streams in portions, so that several clients share it. */
+/** The number of messages that a stream gets per turn, so that several clients share a large backlog. */
 const TURN = 100;
 
 type Stream = Readonly<{ next: (request: StreamingPullRequest) => void; leave: () => void }>;
@@ -33,7 +33,7 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
   };
   const abort = (error: Error): void => {
     leave();
-    // @grpc/grpc-js sends the status that an emitted error carries.
+    // @grpc/grpc-js sends the emitted error's status to the client.
     call.emit('error', error);
   };
   call.on('data', (request: StreamingPullRequest) => {
@@ -51,7 +51,7 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
     call.end();
   });
   call.on('cancelled', leave);
-  // A reset connection is reported here as well; what was delivered comes back at its deadline.
+  // A connection reset also arrives here. The delivered messages are redelivered after their deadlines.
   call.on('error', leave);
 }
 
@@ -83,7 +83,7 @@ function open(
         : {
             messages: Math.min(maxMessages - messages, MAX_MESSAGES),
             bytes: Math.min(maxBytes - bytes, MAX_RESPONSE_BYTES),
-            // Larger than one response is not larger than what the client allows.
+            // A message may exceed the response size limit if it is within the client's own byte limit.
             oversize: messages === 0 || maxBytes - bytes > MAX_RESPONSE_BYTES,
             oneOfAKey: false,
             turn: TURN,
@@ -93,7 +93,7 @@ function open(
         messages += 1;
         bytes += entry.bytes;
       }
-      // Both may be changed while the stream is open; clients go by the last values they received.
+      // The properties can change while the stream is open, and clients use the last values that they received.
       const subscriptionProperties = properties(state.config());
       unsent.add(leases);
       congested = !call.write({ receivedMessages: leases.map(received), subscriptionProperties }, () =>
@@ -109,13 +109,13 @@ function open(
     congested = false;
     state.delivery.dispatch();
   });
-  // The listener that takes this consumer out was added earlier, so the messages go to another.
+  // An earlier listener has already removed this consumer, so the messages go to another consumer.
   call.once('cancelled', () => state.delivery.takeBack([...unsent].flat()));
   const confirm = (response: StreamingPullResponse): void => {
     call.write(response);
   };
   call.write({ subscriptionProperties: properties(state.config()) });
-  // This may refuse the request, so it comes before the stream counts as open.
+  // This may reject the request, so it runs before the stream is registered as open.
   settle(state, first, confirm, dropsAck);
   state.open.set(consumer, abort);
   state.delivery.join(consumer);
@@ -133,7 +133,7 @@ function open(
         ackDeadlineSeconds = request.streamAckDeadlineSeconds;
       }
       settle(state, request, confirm, dropsAck);
-      // Clients of protocol version 1 take a stream for dead that does not answer their keep-alive requests.
+      // Clients with protocol version 1 treat a stream as dead if it does not respond to their keep-alive requests.
       if (keepsAlive) call.write({});
     },
     leave(): void {
@@ -180,5 +180,5 @@ function outcome(all: readonly string[], refused: RefusedIds): Confirmation {
   return { ackIds: all.filter((id) => !failed.has(id)), ...refused };
 }
 
-/** 0 and less mean no limit. */
+/** A value of 0 or less means no limit. */
 const limit = (value: string): number => (Number(value) > 0 ? Number(value) : Infinity);

@@ -1,4 +1,4 @@
-/** The methods of google.pubsub.v1.Subscriber that this server carries out. */
+/** The supported methods of google.pubsub.v1.Subscriber. */
 import type { ServerUnaryCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
 import { invalidArgument } from '../edge/status.ts';
@@ -29,14 +29,16 @@ export function subscriberMethods(
   log: Log,
   dropsAck: DropsAck,
 ): UntypedServiceImplementation {
-  /** The dead-letter topic must exist when it is named; when it is deleted later its messages stay. */
+  /**
+   * The dead-letter topic must exist when it is configured. If it is deleted later, messages stay in the subscription.
+   */
   const withDeadLetterTopic = (config: Subscription): Subscription => {
     if (config.deadLetterPolicy !== null) registry.topic(config.deadLetterPolicy.deadLetterTopic);
     return config;
   };
   const shown = (config: Subscription): Subscription => ({
     ...config,
-    // As the service shows a subscription that is pulled: an empty message, and not none.
+    // Like the service, return an empty push config instead of null for a pull subscription.
     pushConfig: config.pushConfig ?? PULLED,
     topicMessageRetentionDuration: registry.topicRetention(config.topic),
   });

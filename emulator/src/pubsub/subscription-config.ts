@@ -1,6 +1,6 @@
 /**
- * What a subscription can be configured to: defaults, limits, and which of it may change later.
- * Limits and defaults are those of the service's own proto (google/pubsub/v1/pubsub.proto).
+ * Validates a subscription's configuration: its defaults, its limits and the fields that can be updated. The limits and
+ * defaults come from google/pubsub/v1/pubsub.proto.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { parseFilter } from './filter.ts';
@@ -46,8 +46,8 @@ const BACKOFF_SECONDS = { minimum: 10, maximum: 600, max: 600 };
 const ATTEMPTS = { default: 5, min: 5, max: 100 };
 
 /**
- * Throws INVALID_ARGUMENT outside the limits and UNIMPLEMENTED for what this server does not carry out.
- * `signs`: whether pushes can carry OIDC tokens.
+ * Validates a new subscription and applies the defaults. Throws INVALID_ARGUMENT for a value outside the limits and
+ * UNIMPLEMENTED for an unsupported option. `signs` is true if pushes can carry OIDC tokens.
  */
 export function newSubscription(request: Subscription, signs: boolean): Subscription {
   assertName('topics', request.topic);
@@ -77,7 +77,10 @@ export function newSubscription(request: Subscription, signs: boolean): Subscrip
   return checked;
 }
 
-/** The subscription with the masked fields replaced. Errors as above; INVALID_ARGUMENT for what can never change. */
+/**
+ * Returns the subscription with the masked fields replaced. Throws the errors of `newSubscription`, and
+ * INVALID_ARGUMENT for an immutable field.
+ */
 export function changedSubscription(
   current: Subscription,
   request: Subscription,
@@ -99,7 +102,8 @@ export function changedSubscription(
     }
   }
   const wanted = Object.fromEntries(Object.entries(request).filter(([field]) => fields.includes(field)));
-  // The checks and defaults of a new subscription hold for the changed fields; its topic may be gone by now.
+  // Validate the changes as if this were a new subscription. Use a placeholder topic, because the real topic may have
+  // been deleted.
   const checked = newSubscription(
     { ...current, ...wanted, topic: 'projects/p/topics/unchanged', detached: false },
     signs,
@@ -111,7 +115,10 @@ export function changedSubscription(
   return { ...current, ...Object.fromEntries(changes) };
 }
 
-/** Throws INVALID_ARGUMENT for exactly-once delivery by push, which the service does not offer either. */
+/**
+ * Throws INVALID_ARGUMENT for a push subscription with exactly-once delivery, which the service does not support
+ * either.
+ */
 export function assertPullIfExactlyOnce(config: Subscription): void {
   if (config.enableExactlyOnceDelivery && config.pushConfig !== null) {
     throw invalidArgument('Exactly-once delivery (enable_exactly_once_delivery) is not supported with push.');
@@ -120,7 +127,8 @@ export function assertPullIfExactlyOnce(config: Subscription): void {
 
 /**
  * "The expiration period must be longer than the message retention duration"
- * (https://cloud.google.com/pubsub/docs/create-subscription). Equal ones pass: the longest retention is the default period.
+ * (https://cloud.google.com/pubsub/docs/create-subscription). Equal values are accepted, because the maximum retention
+ * equals the default period.
  */
 function assertOutlivesMessages({ expirationPolicy, messageRetentionDuration }: Subscription): void {
   const ttl = expirationPolicy?.ttl;

@@ -1,4 +1,4 @@
-/** What the server holds of one subscription. */
+/** The server's runtime state for one subscription. */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import type { Delivery } from './delivery.ts';
@@ -12,15 +12,15 @@ export type SubscriptionState = Readonly<{
   delivery: Delivery;
   expiration: Expiration;
   matches: Filter;
-  /** Pushes that are not answered yet. */
+  /** Counts the pushes that are waiting for a response. */
   pushing(): number;
-  /** Open streams and waiting pulls, each with what ends it with an error. */
+  /** Open streams and waiting pulls, each with a function that fails it with an error. */
   open: Map<Consumer, (error: Error) => void>;
 }>;
 
-/** A stream or a pull has ended, for whatever reason: up to now the subscription was in use. */
+/** Removes a stream or pull that has ended, and records that the subscription was in use until now. */
 export function leaveCall({ open, delivery, expiration }: SubscriptionState, consumer: Consumer): void {
-  // First, because what is open counts as use until here.
+  // Record the activity first, while the open call still prevents expiration.
   if (open.has(consumer)) expiration.used();
   open.delete(consumer);
   delivery.leave(consumer);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { subscriptionName, testServer, texts, topicName } from './test-server.ts';
 
-test('creates, gets, lists and deletes subscriptions for the real client, with the defaults of the service', async (t) => {
+test("the Node client can create, get, list and delete a subscription, which has the service's defaults", async (t) => {
   const { pubsub } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription] = await topic.createSubscription('orders-sub', { labels: { a: 'b' } });
@@ -23,7 +23,7 @@ test('creates, gets, lists and deletes subscriptions for the real client, with t
   });
 });
 
-test('updates what may change, and nothing that is not in the mask', async (t) => {
+test('UpdateSubscription changes only the masked fields and rejects immutable fields', async (t) => {
   const { pubsub, call } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   await pubsub.createTopic('dead');
@@ -68,7 +68,7 @@ test('updates what may change, and nothing that is not in the mask', async (t) =
   );
 });
 
-test('refuses options that it does not carry out, by name', async (t) => {
+test('CreateSubscription rejects an unsupported option with UNIMPLEMENTED and names it', async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'first');
   const options = {
@@ -94,7 +94,7 @@ test('refuses options that it does not carry out, by name', async (t) => {
   }
 });
 
-test('refuses values outside the limits', async (t) => {
+test('CreateSubscription rejects values outside the limits', async (t) => {
   const { call, create } = await testServer(t);
   await create('orders', 'first');
   const policy = (maxDeliveryAttempts: number) => ({
@@ -130,7 +130,7 @@ test('refuses values outside the limits', async (t) => {
   );
 });
 
-test('a subscription has its own copy of what is published after it was made', async (t) => {
+test('each subscription gets its own copy of the messages published after its creation', async (t) => {
   const { create, publish, pull, ack } = await testServer(t);
   await create('orders', 'early');
   await publish('orders', { data: Buffer.from('one') });
@@ -142,7 +142,7 @@ test('a subscription has its own copy of what is published after it was made', a
   assert.equal(texts(await pull('late')), 'two');
 });
 
-test('a subscription outlives its topic, keeps its backlog and gets nothing from a topic of the same name', async (t) => {
+test('a subscription keeps its backlog after its topic is deleted and ignores a recreated topic', async (t) => {
   const { call, create, publish, pull } = await testServer(t);
   await create('orders', 'orders-sub');
   await publish('orders', { data: Buffer.from('one') });
@@ -156,7 +156,7 @@ test('a subscription outlives its topic, keeps its backlog and gets nothing from
   await assert.rejects(pull('orders-sub'), { code: 5 });
 });
 
-test('shows the push configuration of what is pulled as an empty message, in every answer', async (t) => {
+test("every response shows a pull subscription's pushConfig as an empty message", async (t) => {
   const { pubsub, call } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription, created] = await topic.createSubscription('orders-sub');
@@ -172,7 +172,7 @@ test('shows the push configuration of what is pulled as an empty message, in eve
     assert.deepEqual(Reflect.get(pushConfig as object, 'attributes'), {});
     assert.equal(Reflect.get(pushConfig as object, 'oidcToken') ?? null, null);
   }
-  // What was read can be written back.
+  // The returned metadata is valid input for an update.
   await call('UpdateSubscription', {
     subscription: { ...metadata, labels: { c: 'd' } },
     updateMask: { paths: ['push_config', 'labels'] },

@@ -1,4 +1,4 @@
-/** For tests: a running server, the real client of it, and plain gRPC calls where a test needs the bare protocol. */
+/** Test setup: a running server, a real client, and raw gRPC calls for tests that need the wire protocol. */
 import type { TestContext } from 'node:test';
 import { PubSub } from '@google-cloud/pubsub';
 import {
@@ -19,7 +19,7 @@ import type { ReceivedMessage, StreamingPullRequest, StreamingPullResponse } fro
 
 export { until };
 
-/** A request with any of its fields; the proto loader checks them. */
+/** A request with any subset of its fields. The proto loader validates them. */
 type Fields = Readonly<Record<string, unknown>>;
 type Answer = Record<string, unknown> & { receivedMessages: ReceivedMessage[]; messageIds: string[] };
 type Unary = (request: Fields, callback: (error: Error | null, answer: Answer) => void) => { cancel(): void };
@@ -29,16 +29,16 @@ export type TestServer = Readonly<{
   server: RunningPubsub;
   pubsub: PubSub;
   log: string[];
-  /** A unary method of any of the services by its name. */
+  /** Calls a unary method of any Pub/Sub service by name. */
   call(method: string, request: Fields): Promise<Answer>;
   cancellable(method: string, request: Fields): Readonly<{ answer: Promise<Answer>; cancel(): void }>;
   stream(): Stream;
-  /** Creates topic `t` and subscription `s` (ids of three characters and more) with further options. */
+  /** Creates the topic, if needed, and a subscription with the given options. IDs need at least three characters. */
   create(topic: string, subscription: string, options?: Fields): Promise<void>;
   publish(topic: string, ...messages: readonly Fields[]): Promise<string[]>;
   pull(subscription: string, maxMessages?: number): Promise<ReceivedMessage[]>;
   ack(subscription: string, ...received: readonly ReceivedMessage[]): Promise<void>;
-  /** Resolves when the nacks have taken effect, on a manual clock 50 ms later. */
+  /** Nacks the messages and resolves when they can be redelivered. It advances a manual clock by 50 ms. */
   nack(subscription: string, ...received: readonly ReceivedMessage[]): Promise<void>;
 }>;
 
@@ -53,7 +53,7 @@ export async function testServer(
   identity?: Identity,
   faults?: Faults,
 ): Promise<TestServer> {
-  // Otherwise the client looks for a machine of Google's to run on, and warns that there is none.
+  // Otherwise the client tries to reach Google's metadata server and logs a warning.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const log: string[] = [];
   const server = await startPubsub({

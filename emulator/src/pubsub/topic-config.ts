@@ -1,5 +1,8 @@
-/** What a topic can be configured to: labels, retention, a schema, and settings that are kept
- * without effect (ingestion, storage policy, key). What would change messages is refused by name. */
+/**
+ * Validates a topic's configuration: labels, retention, schema, and settings that are stored but have no effect
+ * (ingestion, storage policy and KMS key). Options that would transform messages are rejected with an error that names
+ * them.
+ */
 import { invalidArgument } from '../edge/status.ts';
 import { ingestion } from './ingestion.ts';
 import { assertLabels } from './labels.ts';
@@ -11,12 +14,12 @@ import { kmsKeyName, storagePolicy } from './storage-settings.ts';
 import { durationMs, type Duration, type FieldMask, type Ingestion, type Topic } from './wire.ts';
 
 const NOT_CARRIED_OUT = ['messageTransforms', 'tags'];
-/** The field whose parts can be changed one by one. */
+/** The only field whose subfields can be updated individually. */
 const SCHEMA = 'schemaSettings';
 /** 10 minutes to 31 days: google/pubsub/v1/pubsub.proto. */
 const RETENTION_SECONDS = { min: 600, max: 2_678_400 };
 
-/** Throws INVALID_ARGUMENT for an illegal name and UNIMPLEMENTED for what this server does not carry out. */
+/** Throws INVALID_ARGUMENT for an invalid name and UNIMPLEMENTED for an unsupported option. */
 export function newTopic(request: Topic): Topic {
   assertName('topics', request.name);
   refuseSet('topic', request, NOT_CARRIED_OUT);
@@ -35,8 +38,8 @@ export function newTopic(request: Topic): Topic {
 }
 
 /**
- * Throws INVALID_ARGUMENT for a masked field that no update can change, and as above. What is in `schema_settings` can
- * also be named part by part.
+ * Returns the topic with the masked fields replaced. The mask may name subfields of `schema_settings`. Throws
+ * INVALID_ARGUMENT for an invalid value or an immutable field.
  */
 export function changedTopic(current: Topic, request: Topic, mask: FieldMask | null): Topic {
   let changed = current;
@@ -63,14 +66,14 @@ export function changedTopic(current: Topic, request: Topic, mask: FieldMask | n
   return changed;
 }
 
-/** With the state that the topic has by it. */
+/** Returns the validated ingestion settings and the topic state that results from them. */
 function withIngestion(given: Ingestion | null): Pick<Topic, 'ingestionDataSourceSettings' | 'state'> {
   const ingestionDataSourceSettings = ingestion(given);
   const state = ingestionDataSourceSettings === null ? 'ACTIVE' : 'INGESTION_RESOURCE_ERROR';
   return { ingestionDataSourceSettings, state };
 }
 
-/** Undefined where the field is none of the schema's. */
+/** Returns the updated schema settings, or undefined if `field` is not a schema settings field. */
 function withSchema(current: Topic, request: Topic, field: string): Topic['schemaSettings'] {
   const [whole, inner] = field.split('.');
   if (whole !== SCHEMA) return undefined;

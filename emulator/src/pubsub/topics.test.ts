@@ -4,7 +4,7 @@ import { methodsOf } from '../faults/methods.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
 import { testServer, topicName } from './test-server.ts';
 
-test('creates, gets, lists, relabels and deletes topics for the real client', async (t) => {
+test('the Node client can create, get, list, relabel and delete topics', async (t) => {
   const { pubsub } = await testServer(t);
   const [topic] = await pubsub.createTopic({ name: topicName('orders'), labels: { team: 'blue' } });
   assert.equal(topic.name, topicName('orders'));
@@ -21,7 +21,7 @@ test('creates, gets, lists, relabels and deletes topics for the real client', as
   assert.deepEqual(await topic.exists(), [false]);
 });
 
-test('says NOT_FOUND and ALREADY_EXISTS as the service does', async (t) => {
+test("topic methods return NOT_FOUND and ALREADY_EXISTS with the service's messages", async (t) => {
   const { pubsub } = await testServer(t);
   await assert.rejects(pubsub.topic('missing').getMetadata(), {
     code: 5,
@@ -37,7 +37,7 @@ test('says NOT_FOUND and ALREADY_EXISTS as the service does', async (t) => {
   });
 });
 
-test('pages through topics and through the subscriptions of a topic, of one project only', async (t) => {
+test('ListTopics and ListTopicSubscriptions return pages, limited to one project or topic', async (t) => {
   const { call } = await testServer(t);
   const all = ['aaa', 'bbb', 'ccc', 'ddd', 'eee'];
   for (const id of all) await call('CreateTopic', { name: topicName(id) });
@@ -72,7 +72,7 @@ test('pages through topics and through the subscriptions of a topic, of one proj
   await assert.rejects(call('ListTopics', { project: 'test-project' }), { code: 3 });
 });
 
-test('refuses illegal names', async (t) => {
+test('CreateTopic rejects invalid topic names', async (t) => {
   const { call } = await testServer(t);
   const illegal = ['ab', '1ab', 'goog-topic', 'with space', `a${'b'.repeat(255)}`, 'a/b', ''];
   for (const id of illegal) {
@@ -83,7 +83,7 @@ test('refuses illegal names', async (t) => {
   await call('CreateTopic', { name: topicName('a-_.~+%9') });
 });
 
-test('says INVALID_ARGUMENT for a name that no resource can have, whatever is asked of it', async (t) => {
+test('topic and subscription methods return INVALID_ARGUMENT for a malformed resource name', async (t) => {
   const { call } = await testServer(t);
   for (const name of [
     'nonsense',
@@ -107,7 +107,7 @@ test('says INVALID_ARGUMENT for a name that no resource can have, whatever is as
   }
 });
 
-test('refuses topic options that it does not carry out, by name', async (t) => {
+test('CreateTopic rejects an unsupported option with UNIMPLEMENTED and names it', async (t) => {
   const { call } = await testServer(t);
   const options = {
     messageTransforms: [{ javascriptUdf: { functionName: 'f', code: 'x' } }],
@@ -127,7 +127,7 @@ test('refuses topic options that it does not carry out, by name', async (t) => {
   await assert.rejects(call('UpdateTopic', { topic }), { code: 3 });
 });
 
-test('has every method of its three services, and counts what it does not serve', async (t) => {
+test('every unary Pub/Sub method is implemented, and unimplemented() counts unsupported requests', async (t) => {
   const { server, call } = await testServer(t);
   assert.deepEqual(server.unimplemented(), {});
   const topic = { name: topicName('orders'), tags: { '1/a': 'b' } };
@@ -144,7 +144,7 @@ test('has every method of its three services, and counts what it does not serve'
   }
 });
 
-test('names the port that is taken, and frees it on close', async (t) => {
+test('startPubsub reports a port that is in use, and close() frees the port', async (t) => {
   const { server } = await testServer(t);
   const { startPubsub } = await import('./index.ts');
   const { systemClock } = await import('../clock.ts');

@@ -2,13 +2,15 @@ import type { PubsubMessage } from './wire.ts';
 
 type WaitingState = 'ready' | 'in flight' | 'backing off' | 'behind its key';
 
-/** A message that a subscription has not got rid of. */
+/** An unacknowledged message of a subscription, with its delivery state. */
 export type Waiting = Readonly<{
   message: PubsubMessage;
   publishTimeMs: number;
   state: WaitingState;
-  /** When the ack deadline or the backoff ends, milliseconds since the epoch; absent where no time decides. */
+  /**
+   * When the ack deadline or the backoff ends, in milliseconds since the epoch. Absent if the state has no time limit.
+   */
   untilMs?: number;
-  /** Nacks and deadlines that passed. */
+  /** The number of nacks and expired ack deadlines. */
   failures: number;
 }>;

@@ -1,6 +1,6 @@
 /**
- * The messages of google.pubsub.v1 as the loaded protos show them: camel case, 64-bit numbers as strings,
- * unset messages as null. Only what this server reads or writes is spelled out.
+ * The google.pubsub.v1 messages as the proto loader returns them: camel-case fields, 64-bit integers as strings and
+ * unset messages as null. Only the fields that this server uses are declared.
  */
 
 export type Timestamp = Readonly<{ seconds: string; nanos: number }>;
@@ -73,7 +73,7 @@ export type Subscription = Readonly<{
   detached: boolean;
   enableExactlyOnceDelivery: boolean;
   state?: string;
-  /** Only in answers. */
+  /** Set only in responses. */
   topicMessageRetentionDuration?: Duration | null;
 }>;
 
@@ -93,7 +93,7 @@ export type StreamingPullRequest = Readonly<{
   protocolVersion: string;
 }>;
 
-/** Of what came on a stream, sent on exactly-once subscriptions only. */
+/** The result of acks or deadline changes received on a stream. Sent only for exactly-once subscriptions. */
 export type Confirmation = Readonly<{
   ackIds: readonly string[];
   invalidAckIds: readonly string[];
@@ -115,7 +115,7 @@ export const durationMs = (duration: Duration): number =>
 
 export const seconds = (count: number): Duration => ({ seconds: String(count), nanos: 0 });
 
-/** Of zero or more, to the whole millisecond. */
+/** Converts a non-negative number of milliseconds to a Duration, rounded down to a whole millisecond. */
 export const milliseconds = (count: number): Duration => timestamp(Math.floor(count));
 
 export const timestamp = (milliseconds: number): Timestamp => ({

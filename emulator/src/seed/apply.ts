@@ -9,7 +9,7 @@ import { type Service, TITLE } from '../stack/services.ts';
 import { SeedError } from './named.ts';
 import type { Seed } from './seed.ts';
 
-/** `addresses`: `host:port` of the services that run. */
+/** `addresses` holds the `host:port` of each running service. */
 export async function applySeed(
   { steps }: Seed,
   addresses: Readonly<Partial<Record<Service, string>>>,

@@ -2,7 +2,7 @@
 import { readTimestamp } from '../edge/json-times.ts';
 import { type Named, SeedError } from './named.ts';
 
-/** A field of Google's Value that JSON has no form of its own for. */
+/** The fields of Google's Value type that a seed can write explicitly, because plain JSON cannot express them. */
 const TYPED = [
   'timestampValue',
   'bytesValue',
@@ -12,7 +12,9 @@ const TYPED = [
   'doubleValue',
 ];
 
-/** The request of `Commit`. `path`: of the document below the database, or its full name. */
+/**
+ * Builds the `Commit` request for a document. Its name is either a path within the database or a full resource name.
+ */
 export function writeOf({ name, options }: Named, project: string, at: string): object {
   const full = name.startsWith('projects/')
     ? name

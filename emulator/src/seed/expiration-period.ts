@@ -7,13 +7,16 @@ import { type Options, type Path, type PlaceOf, SeedError } from './named.ts';
 const UNIT_SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 } as const;
 type Unit = keyof typeof UNIT_SECONDS;
 
-/** The options with the policy in place of the period. Throws SeedError for a period that is none, or beside a policy. */
+/**
+ * Returns the options with the period replaced by a policy. Throws SeedError if the period is invalid or a policy is
+ * also set.
+ */
 export function withExpirationPolicy(
   { expirationPeriod, ...options }: Options,
   path: Path,
   placeOf: PlaceOf,
 ): Options {
-  // Null is an absent field, as everywhere in Google's JSON.
+  // Null means that the field is absent, as in all of Google's JSON.
   if (expirationPeriod === undefined || expirationPeriod === null) return options;
   if (options['expirationPolicy'] !== undefined && options['expirationPolicy'] !== null) {
     throw new SeedError(

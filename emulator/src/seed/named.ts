@@ -20,7 +20,7 @@ export const placeIn =
 export type Options = Readonly<Record<string, unknown>>;
 export type Named = Readonly<{ name: string; options: Options; path: Path }>;
 
-/** Throws SeedError for what is no object, or has a key that is not among `known`. */
+/** Throws SeedError if the value is not an object or has a key that is not in `known`. */
 export function objectAt(value: unknown, path: Path, placeOf: PlaceOf, known?: readonly string[]): Options {
   if (!isObject(value)) throw new SeedError(placeOf(path), `${shown(value)} is not an object.`);
   const unknown = known && Object.keys(value).find((key) => !known.includes(key));
@@ -37,7 +37,8 @@ export function optionalText(value: unknown, path: Path, placeOf: PlaceOf): stri
 }
 
 /**
- * `[a, { name: b, … }, { c: … }]` or `{ a: …, b: … }`; nothing, or null, where there are no options.
+ * Reads named items from a list, `[a, { name: b, … }, { c: … }]`, or from an object, `{ a: …, b: … }`. An item's
+ * options may be omitted or null.
  */
 export function named(value: unknown, path: Path, placeOf: PlaceOf): readonly Named[] {
   if (value === undefined || value === null) return [];

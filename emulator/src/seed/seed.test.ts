@@ -58,7 +58,7 @@ before(async () => {
 });
 after(() => stack?.close());
 
-test('topics and subscriptions are there with every option, by short and by full names', async (t) => {
+test('a seed creates topics and subscriptions with all their options, from short or full names', async (t) => {
   assert.equal(stack.addresses.project, 'shop');
   const client = new PubSub({ projectId: 'shop', apiEndpoint: stack.addresses.pubsub, emulatorMode: true });
   t.after(() => client.close());
@@ -86,14 +86,14 @@ test('topics and subscriptions are there with every option, by short and by full
   assert.equal(pushed.expirationPolicy?.ttl?.seconds, String(45 * 86_400));
 });
 
-test('triggers are there, and nothing that a seed creates fires them', async () => {
+test('a seed registers triggers, but its own documents do not fire them', async () => {
   const seed = parseSeed(YAML, 'seed.yaml');
   assert.deepEqual(seed.triggers, [{ collection: 'users', url: 'http://127.0.0.1:1/created' }]);
-  // Its endpoint answers nothing: an event would be tried again.
+  // Nothing listens at the trigger's URL, so any event would log a retry.
   assert.deepEqual(lines, []);
 });
 
-test('queues are there with their limits', async (t) => {
+test('a seed creates queues with their rate limits and retry settings', async (t) => {
   const [host = '', port] = stack.addresses.tasks.split(':');
   const client = new CloudTasksClient({
     apiEndpoint: host,
@@ -116,7 +116,7 @@ test('queues are there with their limits', async (t) => {
   );
 });
 
-test('documents are there, and expire by the policies of the seed', async (t) => {
+test('a seed creates documents and applies its TTL policies', async (t) => {
   const [host, port] = stack.addresses.firestore.split(':');
   const firestore = new Firestore({
     projectId: 'shop',
@@ -187,7 +187,7 @@ const REFUSED: readonly (readonly [text: string, says: RegExp])[] = [
 ];
 
 for (const [text, says] of REFUSED) {
-  test(`refuses ${JSON.stringify(text)} with one line that names the place`, () => {
+  test(`parseSeed rejects ${JSON.stringify(text)} with a one-line error that gives the location`, () => {
     assert.throws(
       () => parseSeed(text, 'seed.yaml'),
       (error: Error) => {
@@ -216,7 +216,7 @@ const REFUSED_BY_SERVER: readonly (readonly [text: string, says: RegExp])[] = [
 ];
 
 for (const [text, says] of REFUSED_BY_SERVER) {
-  test(`reports what the server says to ${JSON.stringify(text)}, with the place`, async () => {
+  test(`a server's error for the seed ${JSON.stringify(text)} includes the location`, async () => {
     const started = startStack({ seed: parseSeed(text, 's.yaml') });
     await assert.rejects(started, (error: Error) => {
       assert.match(error.message, says);
@@ -225,7 +225,7 @@ for (const [text, says] of REFUSED_BY_SERVER) {
   });
 }
 
-test('a seed for a service that is not started is refused', async () => {
+test('startStack rejects a seed that needs a service that is not running', async () => {
   const started = startStack({ services: ['pubsub'], seed: seedFrom({ queues: ['a'] }) });
   await assert.rejects(started, /^SeedError: seed: queues\.0: Cloud Tasks is not running/);
 });

@@ -17,7 +17,7 @@ export function adoptState(
   const { pubsub } = saved;
   if (pubsub === undefined) return saved;
   const subscriptions: unknown = Reflect.get(pubsub, 'subscriptions');
-  // The server rejects anything else, and says where the mistake is.
+  // Leave any other value to the server, which rejects it and reports the location.
   if (!Array.isArray(subscriptions)) return saved;
 
   const moved = new Map(

@@ -14,11 +14,11 @@ export type Beside = Readonly<{
 }>;
 
 const GRACE_MS = 30_000;
-/** As shells answer for a command that cannot be run, and for one that a signal ended. */
+/** The shell's exit code for a command that cannot be run, and its base code for a command that a signal killed. */
 const NOT_RUN = 127;
 const SIGNALLED = 128;
 
-/** `onEnd` gets the exit code, and what was wrong when it could not be run. */
+/** `onEnd` receives the exit code, and an error message if the command could not be run. */
 export function beside(
   [file = '', ...args]: readonly string[],
   environment: Readonly<Record<string, string>>,

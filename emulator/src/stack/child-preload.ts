@@ -13,7 +13,10 @@ import { Server } from 'node:net';
 import { refusedForeign } from '../web-guard.ts';
 import { dateAt, programClock, readStackTime } from './program-clock.ts';
 
-/** Then everything is loaded. At its end alone would be too late for one that is killed. */
+/**
+ * The compile cache is flushed this long after listening, when all modules are loaded. A flush at exit would not happen
+ * if the process is killed.
+ */
 const FLUSH_MS = 1_000;
 
 enableCompileCache();
@@ -38,13 +41,15 @@ Reflect.set(Server.prototype, 'listen', function onLoopback(this: Server, ...arg
   const isPort = typeof port === 'number' || (typeof port === 'string' && /^\d+$/.test(port));
   setTimeout(flushCompileCache, FLUSH_MS).unref();
   loading.deregister();
-  // Node closes after 5 s by default, and announces it; 0 means never, until the stack closes its side.
+  // By default, Node closes an idle connection after 5 s and advertises that. With 0, it waits for the stack to close
+  // the connection.
   if (this instanceof HttpServer) this.keepAliveTimeout = 0;
   const local = isPort && typeof host !== 'string' ? [Number(port), '127.0.0.1', ...args.slice(1)] : args;
   return Reflect.apply(listen, this, local);
 });
 
-// A web page must not be able to deliver messages or start sweeps: the programs' ports are as open as the control API's.
+// Reject requests from web pages, which could otherwise deliver messages or start sweeps. These ports are as exposed as
+// the control API.
 const emit = Reflect.get(HttpServer.prototype, 'emit') as (...args: unknown[]) => boolean;
 
 Reflect.set(
@@ -71,7 +76,10 @@ const clock =
       );
 if (clock !== undefined) globalThis.Date = dateAt(() => clock.now() ?? machineNow());
 
-/** Begins once the stack's time is known. Where it is not, the sender is to try again. */
+/**
+ * Runs the handler after syncing with the stack's clock. If the sync fails, responds with 503 so that the sender
+ * retries.
+ */
 async function atStackTime(
   request: IncomingMessage,
   response: ServerResponse,
@@ -85,7 +93,7 @@ async function atStackTime(
     response.end(JSON.stringify({ error: 'try again' }));
     return;
   }
-  // Its sender has gone meanwhile: a handler that begins to read only now would wait for ever.
+  // If the sender has disconnected in the meantime, a handler that starts reading now would wait forever.
   if (request.destroyed) response.end();
   else begin();
 }
@@ -96,7 +104,7 @@ subscribe('http.server.request.start', (message) => {
   const { response } = message as Readonly<{ response: ServerResponse }>;
   const end = Reflect.get(response, 'end') as (...args: unknown[]) => unknown;
   open.add(response);
-  // Not its event: there is none when the sender does not wait any more.
+  // Wrap `end` instead of listening for an event, because the event does not fire if the sender has disconnected.
   Reflect.set(response, 'end', (...args: unknown[]): unknown => {
     open.delete(response);
     return Reflect.apply(end, response, args);

@@ -13,7 +13,10 @@ import { folder, freeBase } from './cli-fixture.ts';
 
 type Clock = Required<ChildOptions>['clock'];
 
-/** A program of the stack with this source, ended with the test. `clock` is made from the lines it has written so far. */
+/**
+ * Creates a supervised child with this source, which is killed when the test ends. `clock` builds a clock from the
+ * child's output so far.
+ */
 async function program(
   t: TestContext,
   source: (port: number, file: (name: string) => string) => string,
@@ -30,7 +33,7 @@ async function program(
   return { started, port, lines };
 }
 
-/** Time in which nothing passes but what `passes` says at each look: real time depends on what else the machine does. */
+/** A fake clock that advances by `passes()` on each poll, so that the test does not depend on machine load. */
 function clockOf(passes: () => number): Clock {
   let now = 0;
   return {
@@ -42,15 +45,15 @@ function clockOf(passes: () => number): Clock {
   };
 }
 
-/** The most that a look counts. */
+/** The maximum time that one poll counts. */
 const LOOK_MS = 250;
-/** Time passes once it has written something. */
+/** A clock that starts running once the child has written output. */
 const onceHeard = (lines: readonly string[]): Clock => clockOf(() => (lines.length > 0 ? LOOK_MS : 0));
 
 const listen = (port: number): string =>
   `(await import('node:net')).createServer().listen(${port}, '127.0.0.1');`;
 
-test('limits the young generation of a program, which V8 would size by the memory of the machine', async (t) => {
+test('a child process runs with its young generation limited to 16 MB', async (t) => {
   const source = (port: number): string => `console.log(process.execArgv.join(' ')); ${listen(port)}`;
   const { started, lines } = await program(t, source, { silenceMs: 60_000, totalMs: 600_000 });
   await started.start();
@@ -58,13 +61,13 @@ test('limits the young generation of a program, which V8 would size by the memor
   assert.match(lines.join('\n'), /--max-semi-space-size=16\b/);
 });
 
-test('waits for a program as long as it goes on loading, however long that takes', async (t) => {
+test('start keeps waiting for a child that is still loading modules', async (t) => {
   const modules = 24;
   let loaded = 0;
   const { started } = await program(
     t,
     (port, file) => {
-      // Each blocks its process, as loading does on a machine that is busy, until the look that allows it.
+      // Each module blocks the process, as slow loading would, until a poll releases it.
       const block = `const { existsSync, writeFileSync } = require('node:fs');
         do Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
         while (!existsSync(__filename + '.go'));
@@ -77,7 +80,7 @@ test('waits for a program as long as it goes on loading, however long that takes
     { silenceMs: 4_000, totalMs: 600_000 },
     (_lines, file) => {
       writeFileSync(file('m0.cjs.go'), '');
-      // A look counts when a module was loaded since the last one, so that a process that gets no time is not silent.
+      // Time only advances after a module has loaded, so a child that gets no CPU does not appear stalled.
       return clockOf(() => {
         if (!existsSync(file(`m${loaded}.cjs.done`))) return 0;
         loaded += 1;
@@ -90,7 +93,7 @@ test('waits for a program as long as it goes on loading, however long that takes
   assert.ok(loaded * LOOK_MS > 4_000, `it was to take longer than it may be silent: ${loaded} modules`);
 });
 
-test('ends a program that makes no progress, and says so', async (t) => {
+test('start kills a child that makes no progress and reports its last output', async (t) => {
   const { started } = await program(
     t,
     () => `console.log('looking for the database'); setInterval(() => {}, 1000);`,
@@ -103,7 +106,7 @@ test('ends a program that makes no progress, and says so', async (t) => {
   );
 });
 
-test('ends a program that writes for ever and does not listen', async (t) => {
+test('start kills a child that keeps writing output but never listens', async (t) => {
   const { started } = await program(
     t,
     () => `setInterval(() => console.log('not yet'), 20);`,
@@ -113,17 +116,17 @@ test('ends a program that writes for ever and does not listen', async (t) => {
   await assert.rejects(started.start(), /^Error: slow did not listen on port \d+ within 1 s: not yet/);
 });
 
-test('a port listens also where this process finds its time over before it looks', async (t) => {
+test('listens detects an open port even if this process stalls past the timeout', async (t) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.after(() => server.close());
   const answer = listens((server.address() as AddressInfo).port, '127.0.0.1', 50);
-  // The system connects meanwhile; this process gets no processor.
+  // Block this process while the OS completes the connection.
   process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300));
   assert.equal(await answer, true);
 });
 
-test('says how a program ended that ends while it starts', async (t) => {
+test('start reports the exit code or signal of a child that exits during startup', async (t) => {
   const limits = { silenceMs: 60_000, totalMs: 600_000 };
   const cases = [
     [
@@ -139,9 +142,9 @@ test('says how a program ended that ends while it starts', async (t) => {
   }
 });
 
-test('Ctrl-C at a terminal is for the program that starts the toolkit, and ends none of its processes', async (t) => {
+test('Ctrl-C reaches the program that starts the toolkit but does not kill its child processes', async (t) => {
   const base = await freeBase();
-  // As `npm run demo` does, it decides by itself what becomes of the signal. It closes when this test has sent them all.
+  // Like `npm run demo`, this program handles SIGINT itself. It exits after the test has sent all signals.
   const source = `
     const { startToolkit } = await import(${JSON.stringify(new URL('./toolkit.ts', import.meta.url).href)});
     process.on('SIGINT', () => console.log('interrupted'));
@@ -156,7 +159,7 @@ test('Ctrl-C at a terminal is for the program that starts the toolkit, and ends 
     }`;
   const starter = spawn(process.execPath, ['--conditions=source', '--input-type=module', '-e', source], {
     stdio: ['pipe', 'pipe', 'inherit'],
-    // A group of its own: what is typed at a terminal goes to all of it.
+    // Use a separate process group, because a terminal sends Ctrl-C to the whole group.
     detached: true,
   });
   t.after(() => starter.kill('SIGKILL'));
@@ -181,7 +184,7 @@ test('Ctrl-C at a terminal is for the program that starts the toolkit, and ends 
   assert.match(said, /^(interrupted\n)+started\n$/);
 });
 
-test('a program of the stack never closes an idle connection, which a delivery could be on its way through', async (t) => {
+test("a child's HTTP server keeps idle connections open without a keep-alive timeout", async (t) => {
   const { started, port } = await program(
     t,
     (own) =>

@@ -10,19 +10,19 @@ import { PROGRAM_FLAGS } from '../assets.ts';
 
 export type ChildOptions = Readonly<{
   name: string;
-  /** After the flags of Node itself. */
+  /** The arguments that follow Node's own flags. */
   args: readonly string[];
   env: Readonly<Record<string, string>>;
   port: number;
   log: (line: string) => void;
-  /** Default: 60 s, and ten minutes. */
+  /** The startup limits. Default: 60 s without progress and ten minutes in total. */
   limits?: Readonly<{
-    /** How long it may load nothing and write nothing before it listens. */
+    /** The maximum time during startup without loading a module or writing output. */
     silenceMs: number;
-    /** How long it may take to listen, whatever it says. */
+    /** The maximum time until the process listens, even if it makes progress. */
     totalMs: number;
   }>;
-  /** What the limits are measured by, milliseconds. Default: the machine's monotonic clock. */
+  /** The clock that measures the limits, in milliseconds. Default: the machine's monotonic clock. */
   clock?: Readonly<{ now(): number; pause(milliseconds: number): Promise<unknown> }>;
 }>;
 
@@ -32,15 +32,18 @@ export type Child = Readonly<{
    * can take minutes. If the process exits or stalls, it rejects with the last lines of output.
    */
   start(): Promise<void>;
-  /** SIGKILL, as a crash would be. Resolves when it is gone; it is not restarted. */
+  /** Sends SIGKILL to simulate a crash, and resolves when the process has exited. The process is not restarted. */
   kill(): Promise<void>;
-  /** SIGTERM, and SIGKILL after three seconds. */
+  /** Sends SIGTERM, then SIGKILL after three seconds. */
   stop(): Promise<void>;
-  /** Whether it works on no request, whether its sender is still there or not. True when it does not run. */
+  /**
+   * Whether the process has no unfinished request, counting requests whose sender has disconnected. True if the process
+   * is not running.
+   */
   isIdle(): Promise<boolean>;
 }>;
 
-/** Loaded first (`node --import`) by a program that is to run as those of the stack do. */
+/** Preload this with `node --import` to make a program behave like the stack's own processes. */
 export const PROGRAM_PRELOAD = fileURLToPath(
   new URL(`./child-preload${extname(fileURLToPath(import.meta.url))}`, import.meta.url),
 );
@@ -55,24 +58,24 @@ const LOOK_EVERY_MS = 25;
 const GRACE_MS = 3_000;
 const RESTART_MS = 500;
 /**
- * A child leaves the group of the terminal between its fork and its exec. A Ctrl-C in this moment ends it although it
- * is for the stack, so a program that SIGINT ends while it starts is launched again this many times.
+ * A child leaves the terminal's process group between fork and exec, so a Ctrl-C meant for the stack can kill it just
+ * before that. A child that SIGINT kills during startup is relaunched up to this many times.
  */
 const RELAUNCHES = 3;
-/** Of a program that has ended, for what it wrote last: another process may hold its output open. */
+/** The maximum wait for an exited child's remaining output, because another process may keep its pipes open. */
 const LAST_WORDS_MS = 5_000;
-/** A process that does not answer within this is taken to be busy. */
+/** A process that does not respond within this time counts as busy. */
 const ANSWER_MS = 1_000;
 /** The environment variables that a child inherits. None of them can point it at a real project. */
 const INHERITED = ['PATH', 'HOME', 'TZ', 'LANG', 'TMPDIR', 'NODE_COMPILE_CACHE'];
 
 export function child({ name, args, env, port, log, limits = LIMITS, clock = CLOCK }: ChildOptions): Child {
   let running: ChildProcess | undefined;
-  /** Everything that the process started last has written was read. */
+  /** Resolves when all output of the most recently started process has been read. */
   let silent: Promise<unknown> = Promise.resolve();
   let wanted = false;
   let lines: string[] = [];
-  /** Modules it has loaded and lines it has written. */
+  /** A progress counter: the number of loading reports and output lines. */
   let steps = 0;
 
   const launch = (): ChildProcess => {
@@ -82,7 +85,8 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
     const started = spawn(process.execPath, [...FLAGS, ...args], {
       env: { ...Object.fromEntries(inherited), ...env },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      // A Ctrl-C is for the stack, which ends its programs itself: they would be gone before it knew why.
+      // Keep Ctrl-C from reaching the child. The stack stops its children itself, and would otherwise see them exit
+      // unexpectedly.
       detached: true,
     });
     lines = [];
@@ -141,7 +145,7 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
         }
         await clock.pause(LOOK_EVERY_MS);
         const now = clock.now();
-        // Time in which this process did not look either (a machine that was suspended) is not the program's.
+        // Cap the elapsed time, so that a suspended machine does not count against the child.
         const passedMs = Math.min(now - last, 10 * LOOK_EVERY_MS);
         last = now;
         totalMs += passedMs;
@@ -161,7 +165,7 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
   };
 }
 
-/** The requests that it works on, as child-preload.ts counts them. */
+/** Asks the process for its number of unfinished requests, which child-preload.ts counts. */
 function inFlight(asked: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
     const answer = (count: number): void => {
@@ -175,7 +179,7 @@ function inFlight(asked: ChildProcess): Promise<number> {
     const gone = (): void => answer(0);
     const late = setTimeout(() => answer(Number.NaN), ANSWER_MS);
     asked.on('message', counted).once('exit', gone);
-    // The message is lost when the process has just ended: then its exit is the answer.
+    // Sending fails if the process has just exited. The exit listener resolves the promise in that case.
     asked.send('inFlight', () => undefined);
   });
 }
@@ -191,7 +195,10 @@ function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: string) 
   });
 }
 
-/** Whether something accepts connections on a local port. What neither accepts nor refuses for two seconds does not. */
+/**
+ * Whether a local port accepts connections. Returns false if the connection is neither accepted nor refused within two
+ * seconds.
+ */
 export function listens(port: number, host = '127.0.0.1', timeoutMs = 2_000): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ port, host, timeout: timeoutMs });
@@ -200,7 +207,8 @@ export function listens(port: number, host = '127.0.0.1', timeoutMs = 2_000): Pr
       resolve(yes);
     };
     socket.once('connect', answer(true)).once('error', answer(false));
-    // A process that was kept from work finds the time over before it looks at the socket: that comes in this turn.
+    // After a stall, the timeout fires before the socket's pending events. Wait for those, which arrive in the same
+    // turn.
     socket.once('timeout', () => setImmediate(answer(false)));
   });
 }

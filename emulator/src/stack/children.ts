@@ -11,7 +11,7 @@ type Republisher = NonNullable<Topology['republisher']>;
 export type ChildSettings = Readonly<{
   topology: LocalTopology;
   urls: Readonly<{ functions: FunctionUrls; republisher: string }>;
-  /** Of the servers and the control API. */
+  /** The addresses of the servers and the control API. */
   addresses: Readonly<Record<'pubsub' | 'firestore' | 'tasks' | 'control', string>>;
   log: (line: string) => void;
   /** Whether duplicates, stale messages and held messages are logged. */

@@ -1,4 +1,4 @@
-/** For tests of the command: it runs as a process of its own, and is killed with its test whatever happens. */
+/** Helpers for CLI tests. The CLI runs in its own process, which is always killed when the test ends. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,7 +24,7 @@ export type Run = Readonly<{
 export function run(t: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}): Run {
   const started = spawn(process.execPath, ['--conditions=source', CLI, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    // What one has compiled the next need not.
+    // Inherit the environment, so that the runs can share Node's compile cache.
     env: { ...process.env, ...env },
   });
   let out = '';
@@ -36,7 +36,7 @@ export function run(t: TestContext, args: readonly string[], env: NodeJS.Process
   return { process: started, out: () => out, err: () => err, ended };
 }
 
-/** What `--json` prints when everything is ready. */
+/** Waits until the stack is ready and returns the addresses that `--json` prints. */
 export async function ready<Addresses>({ process: started, out, err }: Run): Promise<Addresses> {
   await until(
     () => {
@@ -52,7 +52,10 @@ export async function ready<Addresses>({ process: started, out, err }: Run): Pro
 const FIRST_BASE = 12_000;
 const BASES = 800;
 
-/** Ten free ports in a row, below those that systems and `freePorts` hand out, and reserved as those are. */
+/**
+ * Finds ten consecutive free ports below the ranges that the OS and `freePorts` use. Reserves them in the same way as
+ * `freePorts`.
+ */
 export async function freeBase(): Promise<number> {
   for (let attempt = 0; attempt < BASES; attempt += 1) {
     const base = FIRST_BASE + 10 * Math.floor(Math.random() * BASES);
@@ -64,7 +67,7 @@ export async function freeBase(): Promise<number> {
   throw new Error('no ten free ports in a row');
 }
 
-/** Of every `host:port` and URL in the addresses. */
+/** Returns the port of every `host:port` and URL in the addresses. */
 export function portsIn(addresses: object): readonly number[] {
   return Object.values(addresses).flatMap((value: unknown) => {
     if (typeof value === 'object' && value !== null) return portsIn(value);
@@ -73,7 +76,7 @@ export function portsIn(addresses: object): readonly number[] {
   });
 }
 
-/** Rejects when one of them is still taken after two minutes. */
+/** Waits until all the ports are free. Rejects after two minutes. */
 export async function allFree(ports: readonly number[]): Promise<void> {
   let open: readonly number[] = ports;
   await until(
@@ -86,7 +89,9 @@ export async function allFree(ports: readonly number[]): Promise<void> {
   );
 }
 
-/** Gone with the test. */
+/**
+ * Creates a temporary folder that is deleted when the test ends. Returns a function that resolves a file name in it.
+ */
 export function folder(t: TestContext): (name: string) => string {
   const path = mkdtempSync(join(tmpdir(), 'emulator-'));
   t.after(() => rmSync(path, { recursive: true, force: true }));

@@ -35,7 +35,7 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
 ];
 
 for (const [args, says] of REFUSED) {
-  test(`answers "${args.join(' ')}" with one line and a non-zero exit, with less than five seconds of computing`, async (t) => {
+  test(`"${args.join(' ')}" fails quickly with a one-line error and a non-zero exit code`, async (t) => {
     const stack = run(t, ['--toolkit', ...args]);
     const took = await childrensCpuMillisecondsDuring(async () => assert.notEqual(await stack.ended, 0));
     assert.match(stack.err(), says);
@@ -44,7 +44,7 @@ for (const [args, says] of REFUSED) {
   });
 }
 
-test('prints the address of the desk, whose first page is the overview', async (t) => {
+test("the CLI prints Desk's address, which serves the overview page", async (t) => {
   const stack = run(t, ['--toolkit', '--port-base', String(await freeBase())]);
   const printed = () => /Desk \(open in a browser\): (\S+)/.exec(stack.out())?.[1];
   await until(() => printed() !== undefined, 'the address is printed');
@@ -53,7 +53,7 @@ test('prints the address of the desk, whose first page is the overview', async (
     assert.ok(page.includes(part), part);
 });
 
-test('names a port that is taken', async (t) => {
+test("the CLI's error names a port that is already in use", async (t) => {
   const base = await freeBase();
   const holder = createServer().listen(base + 3, '127.0.0.1');
   await once(holder, 'listening');
@@ -67,7 +67,7 @@ test('names a port that is taken', async (t) => {
 });
 
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGKILL'] as const) {
-  test(`leaves nothing running after ${signal}`, async (t) => {
+  test(`no port stays open after the CLI receives ${signal}`, async (t) => {
     const stack = run(t, ['--toolkit', '--json', '--port-base', String(await freeBase())]);
     const addresses = await ready<ToolkitAddresses>(stack);
     const ports = portsIn(addresses);
@@ -82,9 +82,9 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGKILL'] as const) {
   });
 }
 
-test('a signal while it starts ends it at once, with nothing left running', async (t) => {
+test('SIGTERM during startup stops the CLI and all its child processes', async (t) => {
   const [base, sagas] = [await freeBase(), folder(t)('sagas.mjs')];
-  // One of its programs goes on starting, so that the signal meets a start however slow this process is.
+  // This module never finishes loading, so the signal always arrives during startup.
   writeFileSync(sagas, 'await new Promise(() => setInterval(() => undefined, 1_000));');
   const stack = run(t, ['--toolkit', '--json', '--port-base', String(base), '--sagas', sagas]);
   const ports = Array.from({ length: 10 }, (_, index) => base + index);
@@ -93,12 +93,15 @@ test('a signal while it starts ends it at once, with nothing left running', asyn
   stack.process.kill('SIGTERM');
   assert.equal(await stack.ended, 130);
   assert.equal(stack.out(), '');
-  // One that has not come as far as its port would come up later.
+  // Check the processes too, because a child that has not opened its port yet could open it later.
   await until(() => programsAt(ports).length === 0, 'its programs have ended');
   await allFree(ports);
 });
 
-/** The processes that were told one of these ports, by their command lines. Linux; elsewhere none. */
+/**
+ * Returns the PIDs of the processes whose command lines contain one of these ports. Returns none on systems other than
+ * Linux.
+ */
 function programsAt(ports: readonly number[]): readonly string[] {
   if (!existsSync('/proc/self/cmdline')) return [];
   return readdirSync('/proc').filter((pid) => {
@@ -111,9 +114,9 @@ function programsAt(ports: readonly number[]): readonly string[] {
   });
 }
 
-test('leaves nothing running when npm, which passes a signal on to its shell alone, is ended', async (t) => {
+test("the CLI stops if npm's shell is terminated without forwarding the signal", async (t) => {
   const base = await freeBase();
-  // The shell does not replace itself with the program, as the one that npm uses does not.
+  // The trailing `true` keeps the shell from replacing itself with the program, like the shell that npm uses.
   const shell = spawn(
     'sh',
     ['-c', `"$NODE" --conditions=source "$CLI" --toolkit --json --port-base ${base}; true`],

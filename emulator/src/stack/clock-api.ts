@@ -5,11 +5,11 @@ import { UnsupportedError } from './services.ts';
 import type { StackClock } from './stack-clock.ts';
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-/** Eleven years: beyond the longest delay of the toolkit. */
+/** Eleven years, which exceeds the toolkit's longest delay. */
 const LONGEST_MS = 11 * 366 * UNIT_MS.d;
 const DEFAULT_LIMIT = '1h';
 
-/** Undefined for a path that is not the clock's. */
+/** Handles a clock request. Returns undefined for any other path. */
 export async function answerClock(
   clock: StackClock,
   method: string,
@@ -54,7 +54,7 @@ export async function answerClock(
 
 class LengthError extends Error {}
 
-/** Throws an error that names the field, its value and what is accepted. */
+/** Parses a duration such as `10m`. Throws an error that names the field, its value and the expected format. */
 function parseLength(text: unknown, name: string): number {
   const match = typeof text === 'string' ? /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) : null;
   const milliseconds = match === null ? NaN : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];

@@ -41,12 +41,12 @@ async function pull(subscription: string, ack = true): Promise<readonly Received
   return receivedMessages;
 }
 
-/** A push or a dispatch that was not answered with a success. */
+/** Matches the log line of a failed push or task dispatch. */
 const FAILED = /^\[(?:pubsub|tasks)\] .*(?: failed: | at attempt \d+)/m;
 
 /**
- * On a busy machine a call of a program takes longer than its limit, and its repetition waits on the clock: what is not
- * there at its time may come later where the log has such a failure, and nowhere else.
+ * Pulls, and advances the clock for retries if nothing has arrived. On a busy machine a call can time out, and its
+ * retry waits on the clock. A late message is only accepted if the log shows such a failure.
  */
 async function pullSoon(subscription: string): Promise<readonly Received[]> {
   let found = await pull(subscription);
@@ -76,7 +76,7 @@ for (const [route, days] of [
   });
 }
 
-test('a message that is not acknowledged comes again after its ack deadline', async () => {
+test('an unacknowledged message is redelivered after its ack deadline', async () => {
   await publish('dedup-in', { case: 'deadline' });
   await stack.clock.advance(0);
   const [first] = await pull('dedup-out-sub', false);
@@ -87,7 +87,7 @@ test('a message that is not acknowledged comes again after its ack deadline', as
   assert.equal(second?.message.attributes?.['dedupId'], first?.message.attributes?.['dedupId']);
 });
 
-test('moving on does not end the leases of processes that merely had no time to renew', async () => {
+test("advancing the clock does not expire a function's lease before it can renew the lease", async () => {
   await publish('dedup-in', { case: 'lease', dedupId: 'lease' });
   await stack.clock.advance(10 * MINUTE_MS);
   await publish('dedup-in', { case: 'lease', dedupId: 'lease' });
@@ -95,7 +95,7 @@ test('moving on does not end the leases of processes that merely had no time to 
   assert.equal((await pullSoon('dedup-out-sub')).length, 1);
 });
 
-test('a delay of 45 days arrives on a clock that was never frozen as well', async () => {
+test('a 45-day delay also works if the clock is running', async () => {
   stack.clock.resume();
   await publish('delay-in', { delay: String(45 * 86_400) });
   await stack.clock.advance(45 * DAY_MS + SECOND_MS);
@@ -103,7 +103,7 @@ test('a delay of 45 days arrives on a clock that was never frozen as well', asyn
   assert.equal((await pullSoon('delay-out-sub')).length, 1);
 });
 
-test('no move deletes a subscription of the topology, also one that a loaded state would let expire', async () => {
+test('advancing the clock never expires a topology subscription, even one loaded with a ttl', async () => {
   const saved = stack.save() as unknown as { pubsub: { subscriptions: object[] } };
   const { subscriptions } = saved.pubsub;
   assert.equal(subscriptions.length, 10);
@@ -114,7 +114,7 @@ test('no move deletes a subscription of the topology, also one that a loaded sta
   assert.deepEqual((stack.save() as unknown as typeof saved).pubsub.subscriptions, subscriptions);
 });
 
-test('the clock is also moved over HTTP, and says what time it is', async () => {
+test('the clock can be read, advanced, frozen and resumed over HTTP', async () => {
   const url = `${stack.addresses.control}/clock`;
   type Time = { nowMs: number; now: string; frozen: boolean };
   const read = async (): Promise<Time> => (await (await fetch(url)).json()) as Time;
@@ -127,7 +127,7 @@ test('the clock is also moved over HTTP, and says what time it is', async () => 
   await post(`${url}/run-until-idle`, { limit: '1s' });
 });
 
-test('a length that is none is refused, naming it', async () => {
+test('/clock/advance rejects an invalid duration with 400 and names the field', async () => {
   for (const by of ['10', 10, '-1s', '1.5s', '100000d', undefined]) {
     const response = await fetch(`${stack.addresses.control}/clock/advance`, {
       method: 'POST',
@@ -138,7 +138,7 @@ test('a length that is none is refused, naming it', async () => {
   }
 });
 
-test('what else stands in the body is refused as well, and a move that would end behind all times', async () => {
+test('the clock API rejects unknown fields, non-object bodies and a move past the year 9999', async () => {
   const ask = async (path: string, body: string) => {
     const response = await fetch(`${stack.addresses.control}/clock/${path}`, { method: 'POST', body });
     return `${response.status} ${((await response.json()) as { error: string }).error}`;

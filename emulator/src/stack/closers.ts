@@ -6,9 +6,9 @@ type Closable = Readonly<{ close(): Promise<void> }>;
 
 export type Closers = Readonly<{
   add(close: () => Promise<void>): void;
-  /** Adds the part once it has started. */
+  /** Waits for the resource to start, registers it for closing and returns it. */
   started<Part extends Closable>(part: Promise<Part>): Promise<Part>;
-  /** Rejects with the first error, when everything has been closed. */
+  /** Closes every resource, then rejects with the first error if there was any. */
   close(): Promise<void>;
 }>;
 

@@ -25,7 +25,8 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
   [['--pubsub-port', '8701'], /^Port 8701 is assigned to both pubsub and firestore\.$/],
   [['--pubsub-port', '-1'], /^Option '--pubsub-port' argument is ambiguous\. Use --help/],
   [['--print-env', '--', 'true'], /^--print-env cannot be combined with a command\.$/],
-  // Node would take it for its own, wherever it stands: https://github.com/nodejs/node/issues/54232
+  // There is no --env-file option, because Node would intercept it at any position:
+  // https://github.com/nodejs/node/issues/54232
   [['--env-file', 'x'], /^Unknown option '--env-file'/],
   [['--pubsub-port', '80'], /^--pubsub-port is "80"\. Expected: an integer from 1024 to 65535, or 0\.$/],
   [['--control-port', 'x'], /^--control-port is "x"/],
@@ -66,10 +67,11 @@ const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
 ];
 
 for (const [args, says] of REFUSED) {
-  test(`refuses "${args.join(' ')}" with one line`, () => assert.match(refusal(args), says));
+  test(`the command line "${args.join(' ')}" is rejected with a one-line error`, () =>
+    assert.match(refusal(args), says));
 }
 
-/** Each list holds the one before ten times. */
+/** A YAML alias bomb: each list contains the previous list ten times. */
 const MANY_ALIASES = Array.from('abcdefgh', (name, index, names = 'abcdefgh') => {
   const before = index === 0 ? 'x' : `*${names[index - 1]}`;
   return `${name}: &${name} [${Array.from({ length: 10 }, () => before).join(', ')}]\n`;
@@ -105,7 +107,7 @@ const FILES: readonly (readonly [option: string, text: string | Buffer, says: Re
 ];
 
 for (const [option, text, says] of FILES) {
-  test(`refuses a --${option} file of ${JSON.stringify(String(text))} with one line that names it`, (t) => {
+  test(`a --${option} file with ${JSON.stringify(String(text))} is rejected with an error that names the file`, (t) => {
     const file = folder(t)('file');
     writeFileSync(file, text);
     const said = refusal([`--${option}`, file]);
@@ -114,7 +116,7 @@ for (const [option, text, says] of FILES) {
   });
 }
 
-test('reads an index file with the comments of firebase init, in UTF-16', (t) => {
+test('--index-file accepts a UTF-16 file with the comments that firebase init writes', (t) => {
   const file = folder(t)('firestore.indexes.json');
   writeFileSync(
     file,
@@ -125,7 +127,7 @@ test('reads an index file with the comments of firebase init, in UTF-16', (t) =>
   assert.match(JSON.stringify(start), /"definitions":\{"indexes":\[\],"fieldOverrides":\[\]\}/);
 });
 
-test('rejects a file of 40 MB by its size', (t) => {
+test('--seed, --faults and --index-file reject a file larger than 16 MiB', (t) => {
   const file = folder(t)('numbers.json');
   writeFileSync(file, '');
   truncateSync(file, 40_000_000);
@@ -134,7 +136,7 @@ test('rejects a file of 40 MB by its size', (t) => {
   }
 });
 
-test('single ports win over the base, and 0 is any that is free', () => {
+test('an individual port option overrides --port-base, and 0 selects any free port', () => {
   const { start } = readCommandLine(['--port-base', '9000', '--tasks-port', '0', '--services', 'tasks'], {});
   assert.deepEqual(start, {
     kind: 'stack',
@@ -150,14 +152,14 @@ test('single ports win over the base, and 0 is any that is free', () => {
   });
 });
 
-test('other machines are sent to when it is asked for, also by the toolkit', () => {
+test('--remote-targets is passed to both the stack and the toolkit', () => {
   for (const args of [[], ['--toolkit']]) {
     const { start } = readCommandLine([...args, '--remote-targets'], {});
     assert.equal(start.options.remoteTargets, true);
   }
 });
 
-test('--project wins over that of the seed, and a mark in front of a file is no part of it', (t) => {
+test('--project overrides the project in a seed file, which may start with a byte order mark', (t) => {
   const file = folder(t)('seed.json');
   writeFileSync(file, '\uFEFF{"project":"other","topics":["orders","projects/full/topics/orders"]}');
   const { start } = readCommandLine(['--project', 'shop', '--seed', file], {});
@@ -169,7 +171,7 @@ test('--project wins over that of the seed, and a mark in front of a file is no 
   );
 });
 
-test('--external takes what the variables name', () => {
+test('--external reads the emulator address from PUBSUB_EMULATOR_HOST', () => {
   const { start } = readCommandLine(['--external'], { PUBSUB_EMULATOR_HOST: 'localhost:8085' });
   assert.deepEqual(start.options.external, { pubsub: 'localhost:8085' });
 });

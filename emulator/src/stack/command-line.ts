@@ -17,28 +17,28 @@ import { assertCaller, type StackOptions } from './stack-options.ts';
 import { TOOLKIT_PORT_COUNT, type ToolkitOptions } from './toolkit.ts';
 
 export type CommandLine = Readonly<{
-  /** What to start: the servers alone, or the whole toolkit. */
+  /** Selects whether to start only the servers or the whole toolkit. */
   start:
     | Readonly<{ kind: 'stack'; options: StackOptions }>
     | Readonly<{ kind: 'toolkit'; options: ToolkitOptions }>;
-  /** To be printed instead. */
+  /** If set, the command prints this text instead of starting anything. */
   text?: 'help' | 'version' | 'environment';
   help: string;
   json: boolean;
-  /** Lines of the log as the programs write them. */
+  /** Prints log lines unformatted, as the programs write them. */
   jsonLog: boolean;
   quiet: boolean;
   load?: string;
   faults?: string;
   save?: string;
   writeEnv?: string;
-  /** To be run beside the stack; empty: none. */
+  /** The user's command to run alongside the stack. Empty if there is none. */
   command: readonly string[];
 }>;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Throws an OptionError. Reads the files that are named. */
+/** Parses the arguments and reads the files that they name. Throws an OptionError for invalid input. */
 export function readCommandLine(args: readonly string[], environment: Environment): CommandLine {
   const end = args.indexOf('--');
   const values = parse(end < 0 ? args : args.slice(0, end));
@@ -171,7 +171,9 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
   };
 }
 
-/** It is loaded by the function `saga`, whose end would say less than this. */
+/**
+ * Checks that the file exists, because a crash of the `saga` function that loads it would give a less helpful error.
+ */
 function sagasIn(path: string): string {
   if (existsSync(path)) return path;
   throw new OptionError(

@@ -12,7 +12,7 @@ import type { StackAddresses } from './stack-types.ts';
 
 const BIN = fileURLToPath(new URL('../../bin/pubsub-guarantees-emulator.js', import.meta.url));
 
-test('answers a state that is refused with one line that names its file, and exit code 2', async (t) => {
+test('an invalid --load file gives a one-line error that names the file, and exit code 2', async (t) => {
   const file = folder(t)('state.json');
   writeFileSync(file, '{"version":7}');
   const refused = run(t, ['--quiet', '--port-base', '0', '--load', file]);
@@ -20,7 +20,7 @@ test('answers a state that is refused with one line that names its file, and exi
   assert.equal(refused.err(), `error: ${file}: version is 7. Expected: 1.\n`);
 });
 
-test('answers faults of a service that does not run with one line that names their file, and exit code 2', async (t) => {
+test('a --faults file for a service that is not running gives a one-line error and exit code 2', async (t) => {
   const file = folder(t)('faults.json');
   writeFileSync(file, '{"rules":[{"service":"pubsub","action":{"type":"fail"}}]}');
   const refused = run(t, ['--quiet', '--port-base', '0', '--services', 'tasks', '--faults', file]);
@@ -31,7 +31,7 @@ test('answers faults of a service that does not run with one line that names the
   );
 });
 
-test('the servers alone leave no port after SIGKILL', async (t) => {
+test('SIGKILL frees all ports of a stack that runs only the servers', async (t) => {
   const stack = run(t, ['--json', '--port-base', String(await freeBase())]);
   const ports = portsIn(await ready<StackAddresses>(stack));
   assert.equal(ports.length, 4);
@@ -40,7 +40,7 @@ test('the servers alone leave no port after SIGKILL', async (t) => {
   await allFree(ports);
 });
 
-test('a start that fails half-way leaves nothing, and names the port that is taken', async (t) => {
+test('a startup that fails on a port in use names that port and frees the other ports', async (t) => {
   const base = await freeBase();
   const holder = createServer().listen(base + 3, '127.0.0.1');
   await once(holder, 'listening');
@@ -54,7 +54,7 @@ test('a start that fails half-way leaves nothing, and names the port that is tak
   await allFree([base, base + 1, base + 2]);
 });
 
-test('prints what was chosen and no more, as lines that a shell takes', async (t) => {
+test('the CLI prints shell exports only for the selected services, matching --print-env', async (t) => {
   const [base, port] = [await freeBase(), await freeBase()];
   const args = [
     '--services',
@@ -92,7 +92,7 @@ test('prints what was chosen and no more, as lines that a shell takes', async (t
   await allFree([port, base + 3]);
 });
 
-test('what it writes when ready is gone after SIGTERM, what it saves then another starts from; it says what it could not save', async (t) => {
+test('SIGTERM deletes the --write-env file and writes a --save file that --load can restore', async (t) => {
   const inside = folder(t);
   const [seed, env, state] = [inside('seed.json'), inside('env'), inside('state.json')];
   const base = String(await freeBase());
@@ -126,7 +126,7 @@ test('what it writes when ready is gone after SIGTERM, what it saves then anothe
   await allFree(portsIn(addresses));
 });
 
-test('a command that is running when the stack is stopped is stopped first, its exit code is printed, and the state is saved', async (t) => {
+test("SIGTERM stops the user's command first, saves the state and exits with the command's code", async (t) => {
   const inside = folder(t);
   const [env, state] = [inside('env'), inside('state.json')];
   const args = ['--quiet', '--port-base', '0', '--save', state, '--write-env', env];
@@ -144,7 +144,7 @@ test('a command that is running when the stack is stopped is stopped first, its 
   assert.equal((JSON.parse(readFileSync(state, 'utf8')) as { version: number }).version, 1);
 });
 
-test('a command behind -- finds the stack, and its exit code is the end of both', async (t) => {
+test("a command after -- gets the stack's environment, and the CLI exits with the command's code", async (t) => {
   const script = `
     fetch(process.env.LOCAL_STACK_CONTROL + '/state').then((answer) => answer.json()).then(({ addresses }) => {
       console.log(addresses.pubsub === process.env.PUBSUB_EMULATOR_HOST, process.env.PUBSUB_EMULATOR_HOST);
@@ -157,13 +157,13 @@ test('a command behind -- finds the stack, and its exit code is the end of both'
   await allFree(portsIn({ address }));
 });
 
-test('a command that cannot be run is one line and exit code 127', async (t) => {
+test('a command that cannot be run gives a one-line error and exit code 127', async (t) => {
   const stack = run(t, ['--quiet', '--port-base', '0', '--', '/nowhere/program']);
   assert.equal(await stack.ended, 127);
   assert.match(stack.err(), /^error: \/nowhere\/program cannot be run: .*ENOENT\n$/);
 });
 
-/** What the package's own command prints. */
+/** Runs the package's bin script and returns its standard output. */
 function printed(...args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(process.execPath, [BIN, ...args], (error, stdout) => (error ? reject(error) : resolve(stdout)));

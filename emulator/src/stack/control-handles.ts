@@ -19,12 +19,12 @@ export type HandlePorts = StatePorts &
     faults: Faults;
     servers: Servers;
     notServed: Pick<NotServed, 'answer'>;
-    /** The public half of the key that signs the stack's OIDC tokens. */
+    /** Returns the public key that verifies the stack's OIDC tokens. */
     jwks: () => unknown;
     closers: Pick<Closers, 'add'>;
   }>;
 
-/** The first arguments of `startControl`. */
+/** Builds the route handlers, which are the first arguments of `startControl`. */
 export function controlHandles({
   clock,
   faults,
@@ -49,7 +49,10 @@ export function controlHandles({
   return [handles, { '/oidc/jwks': jwks }];
 }
 
-/** A plan for a service that is not this stack's; whatever else is wrong with it is answered by the faults themselves. */
+/**
+ * Rejects a fault plan for a service that this stack does not run. The faults handler reports all other errors in the
+ * plan.
+ */
 function faultsRefused(servers: Servers, method: string, path: string, body: Buffer): RestAnswer | undefined {
   if (method !== 'POST' || path !== '/faults') return undefined;
   try {

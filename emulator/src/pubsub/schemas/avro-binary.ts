@@ -1,11 +1,13 @@
 /**
- * Avro's binary encoding (https://avro.apache.org/docs/1.11.1/specification/#binary-encoding). `avsc` reads only the single
- * values here. In an array or a map it would read as many items as a block claims, also past the end of the data, so five
- * bytes could use up the memory of the process.
+ * Validates Avro's binary encoding (https://avro.apache.org/docs/1.11.1/specification/#binary-encoding). `avsc` only
+ * decodes the primitive values. For an array or a map, it would read as many items as a block claims, even past the end
+ * of the data, so five bytes could exhaust the process's memory.
  */
 import type avsc from 'avsc';
 
-/** Undefined where the data are one value of the type. `long` reads counts, and `string` the keys of maps. */
+/**
+ * Returns undefined if the data is exactly one value of the type. `long` decodes counts and `string` decodes map keys.
+ */
 export function binaryViolation(
   { long, string }: Readonly<{ long: avsc.Type; string: avsc.Type }>,
   root: avsc.Type,
@@ -42,12 +44,12 @@ export function binaryViolation(
 
   function skipBlocks(item: readonly avsc.Type[]): void {
     for (let count = Number(read(long)); count !== 0; count = Number(read(long))) {
-      // The size of the block follows a negative count.
+      // A negative count is followed by the block's size in bytes.
       if (count < 0) read(long);
       const start = position;
       for (let i = 0; i < Math.abs(count); i++) {
         item.forEach(skip);
-        // If one item takes no bytes, as a null does, none of them takes any.
+        // If one item takes no bytes, such as a null, then no item does, so skip the rest.
         if (position === start) break;
       }
     }

@@ -1,14 +1,16 @@
 /**
- * Avro's JSON encoding (https://avro.apache.org/docs/1.11.1/specification/#json-encoding): the value of a union stands
- * under the name of its type, and every field of a record is there, defaults or not; what a record does not have is passed
- * over. `avsc` has the last word; it fills fields in that are missing, so they are looked for here. Where the service's
- * own words for a violation were recorded, these are they.
+ * Validates Avro's JSON encoding (https://avro.apache.org/docs/1.11.1/specification/#json-encoding). A union value is
+ * wrapped in an object keyed by its type name. Every record field is required, even if it has a default, and unknown
+ * fields are ignored.
+ *
+ * `avsc` makes the final check, but it fills in missing fields, so this module checks for them first. The error
+ * messages use the service's wording if it has been recorded.
  */
 import type avsc from 'avsc';
 import { checkJsonDepth } from '../../input/index.js';
 import { type Json, firstOf, isObject } from './json.ts';
 
-/** Undefined where the text is a value of the type. */
+/** Returns undefined if the JSON is a valid value of the type. */
 export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined {
   let value: unknown;
   const text = data.toString('utf8');
@@ -28,7 +30,7 @@ export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined
   }
 }
 
-/** What avsc calls a `long` of 64 bits. */
+/** avsc's type name for the custom 64-bit `long`. */
 const LONG = 'abstract:long';
 
 function violation(type: avsc.Type, value: unknown): string | undefined {

@@ -32,14 +32,14 @@ const judge = (definition: string, encoding: Encoding, data: string | Buffer): s
 const json = (changes: object): string | undefined =>
   judge(ALL, 'JSON', JSON.stringify({ ...GOOD, ...changes }));
 
-test('takes the JSON encoding of every kind of value', () => {
+test('Avro validation accepts the JSON encoding of every value type', () => {
   assert.equal(json({}), undefined);
   assert.equal(json({ maybe: null }), undefined);
   assert.equal(json({ maybe: { 'ns.In': {} } }), undefined);
   assert.equal(json({ more: 1 }), undefined, 'what the schema does not have is passed over');
 });
 
-test('says in the words of the service what does not fit, where those are known', () => {
+test("Avro JSON errors use the service's recorded wording", () => {
   const { text: _, ...rest } = GOOD;
   assert.equal(judge(ALL, 'JSON', JSON.stringify(rest)), 'Field was not found in JSON object: text');
   const { maybe: __, ...undecided } = GOOD;
@@ -59,7 +59,7 @@ test('says in the words of the service what does not fit, where those are known'
   assert.equal(json({ kind: 'C' }), 'Invalid enum index without default value: ns.Kind');
 });
 
-test('refuses JSON of another kind', () => {
+test('Avro validation rejects JSON values of the wrong type', () => {
   for (const changes of [
     { text: 1 },
     { text: null },
@@ -80,7 +80,7 @@ test('refuses JSON of another kind', () => {
   assert.notEqual(judge(ALL, 'JSON', '[]'), undefined);
 });
 
-test('takes binary data to the last byte and no further', () => {
+test('Avro binary validation rejects truncated data and trailing bytes', () => {
   const small = record({ name: 'a', type: 'string' });
   assert.equal(judge(small, 'BINARY', Buffer.from([2, 0x78])), undefined);
   assert.equal(judge(small, 'BINARY', Buffer.from([2, 0x78, 0])), 'Too much data to parse for schema.');
@@ -88,12 +88,12 @@ test('takes binary data to the last byte and no further', () => {
   assert.notEqual(judge(small, 'BINARY', ''), undefined);
 });
 
-test('reads longs of 64 bits', () => {
+test('Avro binary validation accepts the largest 64-bit long', () => {
   const long = record({ name: 'a', type: 'long' });
   assert.equal(judge(long, 'BINARY', Buffer.from('feffffffffffffffff01', 'hex')), undefined);
 });
 
-test('refuses definitions that are not one type', () => {
+test('avro.parse rejects a definition that is not a single type object', () => {
   for (const definition of [
     '',
     '{',
@@ -106,7 +106,7 @@ test('refuses definitions that are not one type', () => {
   }
 });
 
-test('lets a revision follow that reads, and is read by, the one before', () => {
+test("two Avro revisions are compatible only if each can read the other's data", () => {
   const before = record({ name: 'a', type: 'string' });
   const more = (field: object): string => record({ name: 'a', type: 'string' }, { name: 'b', ...field });
   assert.equal(avro.conflict(before, before), undefined);
@@ -115,14 +115,14 @@ test('lets a revision follow that reads, and is read by, the one before', () => 
   assert.match(avro.conflict(more({ type: 'int' }), before) ?? '', /b/);
   assert.match(avro.conflict(before, more({ type: 'int' })) ?? '', /b/);
   assert.notEqual(avro.conflict(record({ name: 'a', type: 'int' }), before), undefined);
-  // An int is read as a long, and no long as an int.
+  // An int can be read as a long, but a long cannot be read as an int.
   assert.notEqual(
     avro.conflict(record({ name: 'a', type: 'long' }), record({ name: 'a', type: 'int' })),
     undefined,
   );
 });
 
-test('reads a long with a logical type as any other long', () => {
+test('a long with a logical type is validated like a plain long', () => {
   const timed = record({ name: 'at', type: { type: 'long', logicalType: 'timestamp-micros' } });
   assert.equal(judge(timed, 'JSON', '{"at":1700000000000000}'), undefined);
   assert.equal(judge(timed, 'BINARY', Buffer.from('feffffffffffffffff01', 'hex')), undefined);

@@ -1,6 +1,6 @@
 /**
- * Avro schemas, judged by `avsc`: what a definition is, which bytes follow it, and which revisions can read each other
- * (https://avro.apache.org/docs/1.11.1/specification/#schema-resolution).
+ * Avro schema support, based on `avsc`. It parses definitions, validates messages and checks that revisions can read
+ * each other's data (https://avro.apache.org/docs/1.11.1/specification/#schema-resolution).
  */
 import { createRequire } from 'node:module';
 import type avsc from 'avsc';
@@ -29,7 +29,9 @@ type Loaded = Readonly<{ Type: Avsc['Type']; long: avsc.Type; string: avsc.Type 
 
 let loaded: Loaded | undefined;
 
-/** For the first schema: loading it takes longer than starting a server, and most servers have none. */
+/**
+ * Loads `avsc` on first use, because loading it takes longer than starting a server and most servers have no schemas.
+ */
 function load(): Loaded {
   if (loaded === undefined) {
     const { Type, types } = createRequire(import.meta.url)('avsc') as Avsc;
@@ -46,12 +48,12 @@ function typeOf(definition: string): avsc.Type {
   }
   const { Type, long } = load();
   const options = { registry: { long }, wrapUnions: 'always', omitRecordMethods: true } as const;
-  // The registry answers for the bare name alone, and a long with a logical type is an object.
+  // The registry only replaces the bare name `long`. A long with a logical type is an object, so it needs this hook.
   const typeHook = (part: unknown) => (isObject(part) && part['type'] === 'long' ? long : undefined);
   return Type.forSchema(schema as avsc.schema.AvroSchema, { ...options, typeHook });
 }
 
-/** Of 64 bits: without this one avsc refuses what a number of JavaScript cannot hold. */
+/** A 64-bit long type. Without it, avsc rejects values that a JavaScript number cannot represent. */
 const longOf = ({ LongType }: Avsc['types']): avsc.Type =>
   LongType.__with({
     fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),

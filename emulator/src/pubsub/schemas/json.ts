@@ -1,10 +1,10 @@
-/** What both judges of JSON messages need. */
+/** Helpers shared by the Avro and Protocol Buffers JSON validators. */
 export type Json = Readonly<Record<string, unknown>>;
 
 export const isObject = (value: unknown): value is Json =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** What `look` finds first. */
+/** Returns the first result of `look` that is not undefined. */
 export function firstOf<T>(items: Iterable<T>, look: (item: T) => string | undefined): string | undefined {
   for (const item of items) {
     const found = look(item);

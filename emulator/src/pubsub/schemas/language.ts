@@ -1,21 +1,21 @@
 /**
- * What a language of schemas must do for the server: read a definition, judge messages by it, and say whether a revision
- * may follow another one. Everything here is pure: a definition always gives the same judgement.
+ * The interface of a schema language: parse a definition, validate messages against it, and check whether two revisions
+ * are compatible. All operations are pure functions.
  */
 export type SchemaType = 'AVRO' | 'PROTOCOL_BUFFER';
 export type Encoding = 'JSON' | 'BINARY';
 
 export type Judge = Readonly<{
-  /** Undefined where the data fit the schema; otherwise a phrase that says what does not. Never throws. */
+  /** Returns undefined if the data matches the schema, or else a description of the mismatch. Never throws. */
   violation(encoding: Encoding, data: Buffer): string | undefined;
 }>;
 
 export type Language = Readonly<{
-  /** Throws an error that says in a phrase why the definition is none. */
+  /** Throws an error that describes the problem if the definition is invalid. */
   parse(definition: string): Judge;
   /**
-   * Undefined where messages of each definition can be read by the other one; otherwise a sentence that names what stands
-   * against it. Both definitions have passed `parse`.
+   * Returns undefined if each definition can read the other's messages, or else a sentence that describes the conflict.
+   * Both definitions must have passed `parse`.
    */
   conflict(newer: string, older: string): string | undefined;
 }>;

@@ -1,7 +1,7 @@
 /**
- * The JSON form of a message of Protocol Buffers (https://protobuf.dev/programming-guides/json), by the descriptors that
- * `protobufjs` reads. A field is known by its own name or in lower camel case; null is an absent field; a name that the
- * message does not have is refused, as Google's parsers do it.
+ * Validates the JSON encoding of a Protocol Buffers message (https://protobuf.dev/programming-guides/json) against
+ * `protobufjs` descriptors. A field may use its declared name or lower camel case, and null means absent. Like Google's
+ * parsers, it rejects unknown fields.
  */
 import protobuf from 'protobufjs';
 import { checkJsonDepth } from '../../input/index.js';
@@ -39,7 +39,10 @@ function messageViolation(type: protobuf.Type, value: unknown, at: string): stri
   return missing && `${type.name} misses the required field ${missing.name}`;
 }
 
-/** protoc drops every underscore; `protobufjs` would keep the one in `line_1`. */
+/**
+ * Returns the field's accepted JSON names. protoc removes every underscore, but `protobufjs` would keep the underscore
+ * in `line_1`.
+ */
 const namesOf = ({ name, options }: protobuf.Field): readonly unknown[] => [
   name,
   options?.['json_name'] ?? name.replace(/_+(.?)/g, (_, next: string) => next.toUpperCase()),
@@ -95,7 +98,7 @@ function isScalar(type: string, value: unknown): boolean {
   return type === 'string' || /^[A-Za-z0-9+/_-]*={0,2}$/.test(value);
 }
 
-/** `min` counts, `above` does not. */
+/** Whether the value is an integer from `min` (inclusive) to `above` (exclusive). */
 function isWhole(value: unknown, min: bigint, above: bigint): boolean {
   const isDigits = typeof value === 'string' && /^-?\d+$/.test(value);
   if (!isDigits && !Number.isInteger(value)) return false;

@@ -8,7 +8,7 @@ import protobuf from 'protobufjs';
 const LENGTH = 2;
 const GROUP = 3;
 const END_GROUP = 4;
-/** As Google's own readers have it. */
+/** The same nesting limit as in Google's parsers. */
 const MAX_DEPTH = 100;
 
 type Known = Readonly<{ name: string; wire: number; packable: boolean; inside?: Fields; isText: boolean }>;
@@ -25,7 +25,7 @@ export function wireViolation(type: protobuf.Type, data: Buffer): string | undef
   }
 }
 
-/** Of a message up to `end`, or of a group up to its end tag. */
+/** Reads the fields of a message up to `end`, or of a group up to its end tag. */
 function readFields(reader: protobuf.Reader, fields: Fields, end: number, depth: number, group = 0): void {
   if (depth > MAX_DEPTH) throw new Error(`messages are nested more than ${MAX_DEPTH} deep`);
   while (reader.pos < end) {
@@ -79,7 +79,7 @@ function knownOf(field: protobuf.Field): Known {
   return { ...known, packable: field.repeated && known.wire !== LENGTH };
 }
 
-/** A map is a list of messages: the key is field 1, the value field 2. */
+/** A map is encoded as repeated messages with the key in field 1 and the value in field 2. */
 function entryOf(map: protobuf.MapField): Fields {
   const value = new protobuf.Field('value', 2, map.type);
   value.resolvedType = map.resolvedType;

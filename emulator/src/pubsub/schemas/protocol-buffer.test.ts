@@ -43,7 +43,7 @@ const ORDER = {
   two_words: ['x'],
 };
 
-test('takes every kind of field in both encodings', () => {
+test('protobuf validation accepts every field type in binary and JSON', () => {
   assert.equal(judge(ALL, 'BINARY', encoded(ALL, 'Order', ORDER)), undefined);
   assert.equal(judge(ALL, 'JSON', JSON.stringify(ORDER)), undefined);
   assert.equal(judge(ALL, 'BINARY', ''), undefined);
@@ -54,12 +54,12 @@ test('takes every kind of field in both encodings', () => {
   );
 });
 
-test('takes lists of numbers packed and one by one', () => {
+test('protobuf validation accepts packed and unpacked repeated numbers', () => {
   assert.equal(judge(ALL, 'BINARY', Buffer.from('18011802', 'hex')), undefined);
   assert.equal(judge(ALL, 'BINARY', Buffer.from('1a020102', 'hex')), undefined);
 });
 
-test('refuses bytes that a reader of Protocol Buffers would pass over', () => {
+test('binary validation rejects unknown fields, wrong wire types and truncated data', () => {
   const cases: readonly (readonly [hex: string, words: RegExp])[] = [
     ['980601', /unknown field, number 99/],
     ['0801', /field id, number 1, has the wire type 0/],
@@ -78,7 +78,7 @@ test('refuses bytes that a reader of Protocol Buffers would pass over', () => {
   }
 });
 
-test('refuses JSON that is not of the message', () => {
+test('JSON validation rejects unknown fields, duplicate fields and values of the wrong type', () => {
   const cases = [
     ['{"nope":1}', /no field nope/],
     ['[]', /not an object/],
@@ -99,7 +99,7 @@ test('refuses JSON that is not of the message', () => {
   for (const [json, words] of cases) assert.match(judge(ALL, 'JSON', json) ?? 'it fits', words, json);
 });
 
-test('knows required fields and groups of proto2', () => {
+test('proto2 required fields and groups are validated', () => {
   const definition =
     'syntax = "proto2"; message R { required string a = 1; optional group G = 2 { optional int32 b = 1; } }';
   assert.equal(judge(definition, 'BINARY', Buffer.from('0a0178', 'hex')), undefined);
@@ -113,7 +113,7 @@ test('knows required fields and groups of proto2', () => {
   assert.match(judge(definition, 'JSON', '{}') ?? '', /required field a/);
 });
 
-test('reads an edition, and a package around the one message', () => {
+test('protocolBuffer.parse accepts an edition and a package declaration', () => {
   assert.equal(judge('edition = "2023"; message R { string a = 1; }', 'JSON', '{"a":"x"}'), undefined);
   assert.equal(
     judge('syntax = "proto3"; package a.b; message R { string a = 1; }', 'JSON', '{"a":"x"}'),
@@ -121,7 +121,7 @@ test('reads an edition, and a package around the one message', () => {
   );
 });
 
-test('refuses definitions that are not one message', () => {
+test('protocolBuffer.parse rejects a definition with imports or without exactly one valid message', () => {
   for (const [definition, words] of [
     ['', /one type/],
     ['syntax = "proto3";', /one type/],
@@ -137,7 +137,7 @@ test('refuses definitions that are not one message', () => {
   }
 });
 
-test('lets a revision add and remove fields, and change none', () => {
+test('a revision may add or remove optional fields but may not change existing fields', () => {
   const r = (fields: string): string => `syntax = "proto2"; message R { ${fields} }`;
   const before = r('optional string a = 1; optional M m = 2; message M { optional int32 x = 1; }');
   const nested = (type: string): string => r(`optional M m = 2; message M { optional ${type} x = 1; }`);
@@ -155,13 +155,13 @@ test('lets a revision add and remove fields, and change none', () => {
   assert.match(protocolBuffer.conflict(nested('string'), before) ?? '', /x of type string/);
 });
 
-test('knows a field by the JSON name that protoc gives it', () => {
+test('JSON validation accepts the camel-case field names that protoc generates', () => {
   const definition =
     'syntax = "proto3"; message R { string line_1 = 1; string user_ID = 2; string _id = 3; }';
   assert.equal(judge(definition, 'JSON', '{"line1":"x","userID":"x","Id":"x"}'), undefined);
 });
 
-test('takes null in JSON for a required field that is missing', () => {
+test('JSON validation treats null in a required field as missing', () => {
   const definition = 'syntax = "proto2"; message R { required string a = 1; }';
   assert.match(judge(definition, 'JSON', '{"a":null}') ?? 'it fits', /required field a/);
 });

@@ -1,7 +1,8 @@
 /**
- * Schemas of Protocol Buffers, read by `protobufjs`: one file of proto2, proto3 or an edition, with one message at the top
- * and no imports (https://cloud.google.com/pubsub/docs/schemas). Revisions may add and remove fields that are not
- * required, and change none (https://cloud.google.com/pubsub/docs/commit-schema-revision).
+ * Protocol Buffers schema support, based on `protobufjs`. A schema is one proto2, proto3 or editions file with one
+ * top-level message and no imports (https://cloud.google.com/pubsub/docs/schemas). A revision may add or remove fields
+ * that are not required, but may not change existing fields
+ * (https://cloud.google.com/pubsub/docs/commit-schema-revision).
  */
 import protobuf from 'protobufjs';
 import type { Judge, Language } from './language.ts';
@@ -30,7 +31,7 @@ function messageOf(definition: string): protobuf.Type {
   return type;
 }
 
-/** Messages and enums that are not inside of others. */
+/** Returns the messages and enums that are not nested in another message. */
 const topLevel = (space: protobuf.NamespaceBase): readonly protobuf.ReflectionObject[] =>
   space.nestedArray.flatMap((each) => {
     if (each instanceof protobuf.Type || each instanceof protobuf.Enum) return [each];
@@ -38,7 +39,7 @@ const topLevel = (space: protobuf.NamespaceBase): readonly protobuf.ReflectionOb
   });
 
 function between(newer: protobuf.Type, older: protobuf.Type, seen: Set<protobuf.Type>): string | undefined {
-  // A message may hold itself.
+  // A message type can be recursive.
   if (seen.has(newer)) return undefined;
   seen.add(newer);
   for (const field of newer.fieldsArray) {

@@ -1,6 +1,6 @@
 /**
- * Reads schemas, and what topics say of them, from saved state (its form is in ../saved.ts). Throws an error of one line
- * that names the place for whatever the server could not have held.
+ * Parses schemas and topic schema settings from a saved state (see ../saved.ts for the format). For invalid data,
+ * throws a one-line error that gives the location.
  */
 import { accepted, assertUnique, refused } from '../../saved-json.ts';
 import { assertName } from '../names.ts';
@@ -28,7 +28,7 @@ export function parseSchema({ name, revisions }: SavedSchema, place: string): Pa
   return { name, revisions: read };
 }
 
-/** What was deleted is named so; everything else must be among the schemas. */
+/** Throws unless the schema and revisions in the settings exist or are marked as deleted. */
 export function assertKnown(
   settings: SchemaSettings | null,
   find: (name: string) => readonly Revision[] | undefined,

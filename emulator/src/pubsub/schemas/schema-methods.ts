@@ -69,6 +69,6 @@ function adHoc(schema: Definition | null) {
   return revisionOf({ ...none, ...checked(schema) });
 }
 
-/** Lists have the definition only in the view FULL. */
+/** Includes the schema's definition only in the FULL view. */
 const shown = (schema: Schema | undefined, view: string): object | undefined =>
   schema && (view === 'FULL' ? schema : { ...schema, definition: '' });

@@ -78,7 +78,7 @@ test('the real client validates schemas and messages', async (t) => {
   });
 });
 
-test('a published message says by which revision and in which encoding it was judged', async (t) => {
+test('a published message gets attributes with the schema name, revision ID and encoding', async (t) => {
   const { pubsub } = await testServer(t);
   const schema = await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
   const topic = await topicWith(pubsub, schema, 'JSON');
@@ -97,7 +97,7 @@ test('a published message says by which revision and in which encoding it was ju
   await subscription.close();
 });
 
-test('one message that does not fit refuses the request, in the words and details of the service', async (t) => {
+test("one invalid message rejects the whole Publish request with the service's error details", async (t) => {
   const server = await testServer(t);
   const { pubsub, create, publish, pull } = server;
   const schema = await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
@@ -125,7 +125,7 @@ test('one message that does not fit refuses the request, in the words and detail
   assert.deepEqual(await pull('orders-sub'), [], 'nothing of the request is stored');
 });
 
-test('binary messages of Protocol Buffers are judged, and fields that the schema lacks are refused', async (t) => {
+test('Publish rejects a binary protobuf message with a field that the schema does not define', async (t) => {
   const { pubsub, publish } = await testServer(t);
   await topicWith(pubsub, await pubsub.createSchema('proto', SchemaTypes.ProtocolBuffer, PROTO), 'BINARY');
   await publish('orders', { data: Buffer.from([0x0a, 1, 0x78]) });
@@ -135,7 +135,7 @@ test('binary messages of Protocol Buffers are judged, and fields that the schema
   });
 });
 
-test('revisions are committed, listed, rolled back to and deleted', async (t) => {
+test('schema revisions can be committed, listed, rolled back and deleted', async (t) => {
   const server = await testServer(t, manualClock());
   const { call, pubsub } = server;
   await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
@@ -166,7 +166,7 @@ test('revisions are committed, listed, rolled back to and deleted', async (t) =>
   await assert.rejects(call('DeleteSchemaRevision', { name: last }), { code: 3 });
 });
 
-test('a revision that cannot be read by the ones before is refused, and so is a 21st', async (t) => {
+test('CommitSchema rejects an incompatible revision and a 21st revision', async (t) => {
   const { call, pubsub } = await testServer(t);
   const { revisionId } = await (await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO)).get('FULL');
   const commit = (type: string, definition: string) =>
@@ -180,7 +180,7 @@ test('a revision that cannot be read by the ones before is refused, and so is a 
   await assert.rejects(commit('AVRO', AVRO), { code: 8 });
 });
 
-test('a topic judges by its range of revisions, the latest first', async (t) => {
+test('a topic validates messages against its range of revisions, newest first', async (t) => {
   const server = await testServer(t);
   const { call, pubsub, publish, create, pull } = server;
   await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
@@ -213,7 +213,7 @@ test('a topic judges by its range of revisions, the latest first', async (t) => 
   await publish('orders', { data: bytes('anything') });
 });
 
-test('a topic refuses settings that cannot be', async (t) => {
+test('CreateTopic rejects invalid schema settings', async (t) => {
   const server = await testServer(t);
   const { call, pubsub } = server;
   await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
@@ -234,7 +234,7 @@ test('a topic refuses settings that cannot be', async (t) => {
   await assert.rejects(call('GetTopic', { topic: topicName('orders') }), { code: 5 });
 });
 
-test('nothing is published to a topic whose schema was deleted', async (t) => {
+test("Publish fails with NOT_FOUND if the topic's schema was deleted", async (t) => {
   const { call, pubsub, publish } = await testServer(t);
   const schema = await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
   await topicWith(pubsub, schema, 'JSON');
@@ -248,7 +248,7 @@ test('nothing is published to a topic whose schema was deleted', async (t) => {
   await assert.rejects(publish('orders', { data: bytes('{"a":"x"}') }), { code: 5 });
 });
 
-test('schemas, their revisions and what topics say of them are saved and loaded', async (t) => {
+test('schemas, revisions and topic schema settings survive a save and load', async (t) => {
   const first = await testServer(t);
   const { call, pubsub } = first;
   await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO);
@@ -294,7 +294,7 @@ test('schemas, their revisions and what topics say of them are saved and loaded'
   assert.deepEqual((await second.call('ListSchemas', { parent: 'projects/test-project' }))['schemas'], []);
 });
 
-test('a fault can be set on a method of schemas, by the name of the schema', async (t) => {
+test('a fault rule can target a schema method by schema name', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { call, pubsub } = await testServer(t, clock, undefined, faults);
@@ -306,7 +306,7 @@ test('a fault can be set on a method of schemas, by the name of the schema', asy
   await call('GetSchema', { name: schemaName('other') });
 });
 
-test('a dead letter is not judged by the schema of its topic, so that it never gets lost', async (t) => {
+test("a dead letter is not validated against the dead-letter topic's schema", async (t) => {
   const server = await testServer(t, manualClock());
   const { call, pubsub, create, publish, pull, nack } = server;
   await topicWith(pubsub, await pubsub.createSchema('avro', SchemaTypes.Avro, AVRO), 'JSON', 'dead');

@@ -1,7 +1,6 @@
 /**
- * All schemas with their revisions, in memory, oldest revision first. A change takes effect as a whole or not at all. A
- * revision never changes; deleting it, or its schema, leaves topics that name a schema or a revision which is not there
- * any more, and nothing can be published to them.
+ * Stores all schemas and their revisions in memory, oldest revision first. Changes are atomic, and revisions are
+ * immutable. If a topic refers to a deleted schema or revision, publishing to that topic fails.
  */
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
@@ -23,29 +22,35 @@ export type Schema = Readonly<{
 
 export type Revision = Readonly<{ schema: Schema; judge: Judge }>;
 
-/** What a request gives of a schema. */
+/** The schema fields in a request. */
 export type Definition = Readonly<{ type: string; definition: string }>;
 
 export type Schemas = Readonly<{
-  /** Throws INVALID_ARGUMENT for a definition that is none, and ALREADY_EXISTS. */
+  /** Throws INVALID_ARGUMENT for an invalid definition, and ALREADY_EXISTS if the name is in use. */
   create(name: string, definition: Definition | null): Schema;
-  /** As above; INVALID_ARGUMENT for what does not go with every revision that there is, RESOURCE_EXHAUSTED for a 21st. */
+  /**
+   * Adds a revision. Throws INVALID_ARGUMENT if it is invalid or incompatible with any existing revision, and
+   * RESOURCE_EXHAUSTED for a 21st revision.
+   */
   commit(name: string, definition: Definition | null): Schema;
-  /** A new revision that is a copy of that one. */
+  /** Adds a new revision that copies the given revision. */
   rollback(name: string, revisionId: string): Schema;
-  /** The latest revision, or the one behind the `@`. This and all others throw NOT_FOUND, or INVALID_ARGUMENT for a name that cannot be. */
+  /**
+   * Returns the revision named after the `@`, or else the latest. Like the other lookups, it throws NOT_FOUND, or
+   * INVALID_ARGUMENT for a malformed name.
+   */
   get(reference: string): Revision;
   /** Oldest first. */
   revisions(name: string): readonly Revision[];
-  /** Undefined where there is no such schema. */
+  /** Returns undefined if the schema does not exist. */
   find(name: string): readonly Revision[] | undefined;
-  /** What stands for the schema as long as there is one. */
+  /** Returns the object that the schema's IAM policy is attached to. */
   holder(name: string): object;
   remove(name: string): void;
-  /** INVALID_ARGUMENT for the only revision. Returns what it was. */
+  /** Deletes a revision and returns it. Throws INVALID_ARGUMENT if it is the schema's only revision. */
   removeRevision(reference: string): Schema;
   names(): Iterable<string>;
-  /** As it was saved. */
+  /** Adds a schema from saved state. */
   restore(name: string, revisions: readonly Revision[]): void;
   clear(): void;
 }>;
@@ -132,13 +137,13 @@ export function createSchemas(now: () => number): Schemas {
   };
 }
 
-/** Throws as `checked` does. */
+/** Compiles the schema's validator. Throws INVALID_ARGUMENT if the definition cannot be parsed. */
 export const revisionOf = (schema: Schema): Revision => ({
   schema,
   judge: judgeOf(schema.type, schema.definition),
 });
 
-/** Throws INVALID_ARGUMENT for a definition that is none, or too large. */
+/** Throws INVALID_ARGUMENT if the definition is invalid or too large. */
 export function checked(given: Definition | null): Readonly<{ type: SchemaType; definition: string }> {
   const { type = '', definition = '' } = given ?? {};
   if (type !== 'AVRO' && type !== 'PROTOCOL_BUFFER') throw invalidArgument('Invalid schema type');
@@ -161,13 +166,16 @@ function judgeOf(type: SchemaType, definition: string): Judge {
   }
 }
 
-/** "As though it is both the reader and writer schema": https://cloud.google.com/pubsub/docs/commit-schema-revision */
+/**
+ * A new revision is checked "as though it is both the reader and writer schema":
+ * https://cloud.google.com/pubsub/docs/commit-schema-revision
+ */
 function assertCompatible(
   name: string,
   { type, definition }: Readonly<{ type: SchemaType; definition: string }>,
   before: readonly Revision[],
 ): void {
-  // The latest first: it is the one that its author had in mind.
+  // Check the latest revision first, because the author most likely based the change on it.
   for (const { schema } of before.toReversed()) {
     const why =
       type === schema.type
@@ -198,7 +206,7 @@ function withId(revisions: readonly Revision[], revisionId: string): Revision {
   return found;
 }
 
-/** Revisions are in the order of their times, also while the clock stands still. */
+/** Returns a creation time later than the last revision's, even if the clock is stopped. */
 function after(last: Revision | undefined, time: Timestamp): Timestamp {
   const before = last?.schema.revisionCreateTime;
   if (before === undefined || timeKey(before) < timeKey(time)) return time;
@@ -208,11 +216,11 @@ function after(last: Revision | undefined, time: Timestamp): Timestamp {
     : { seconds: String(BigInt(before.seconds) + 1n), nanos: nanos - 1e9 };
 }
 
-/** Sorts as the times do. */
+/** Returns a string that sorts in time order. */
 export const timeKey = ({ seconds, nanos }: Timestamp): string =>
   `${seconds.padStart(12, '0')}.${String(nanos).padStart(9, '0')}`;
 
-/** Eight hexadecimal digits, as in the service. */
+/** Generates an unused revision ID of eight hexadecimal digits, as the service does. */
 function freshId(before: readonly Revision[]): string {
   const id = randomBytes(4).toString('hex');
   return before.some(({ schema }) => schema.revisionId === id) ? freshId(before) : id;

@@ -1,6 +1,6 @@
 /**
- * The schema of a topic: which revisions count, and what becomes of a message. A message that fits one of them is published
- * with three attributes that name it; one that fits none is refused, and with it the whole request.
+ * Applies a topic's schema settings to published messages. A message that matches an allowed revision gets three
+ * attributes that identify the revision. A message that matches no revision fails the whole request.
  */
 import { status } from '@grpc/grpc-js';
 import { DetailedError } from '../../edge/error-details.ts';
@@ -10,13 +10,13 @@ import type { PubsubMessage, SchemaSettings } from '../wire.ts';
 import type { Encoding, SchemaType } from './language.ts';
 import type { Revision, Schemas } from './schemas.ts';
 
-/** What stands in the settings after the schema, or the revision, was deleted. */
+/** The placeholders in a topic's settings after its schema or revision was deleted. */
 export const DELETED_SCHEMA = '_deleted-schema_';
 export const DELETED_REVISION = '_deleted-schema-revision_';
 
 const DOMAIN = 'pubsub.googleapis.com';
 
-/** Throws INVALID_ARGUMENT for what no topic can have. `assertThere` says whether the schema is there. */
+/** Throws INVALID_ARGUMENT for malformed settings. `assertThere` checks that the schema exists. */
 export function schemaSettings(given: SchemaSettings | null): SchemaSettings | null {
   if (given === null) return null;
   const { schema, encoding, firstRevisionId, lastRevisionId } = given;
@@ -26,7 +26,9 @@ export function schemaSettings(given: SchemaSettings | null): SchemaSettings | n
   return { schema, encoding, firstRevisionId, lastRevisionId };
 }
 
-/** Throws NOT_FOUND for a schema or revision that is not there, INVALID_ARGUMENT for a last one before the first. */
+/**
+ * Throws NOT_FOUND for a missing schema or revision, and INVALID_ARGUMENT if the last revision is older than the first.
+ */
 export function assertThere(
   schemas: Pick<Schemas, 'find'>,
   settings: SchemaSettings | null | undefined,
@@ -45,9 +47,9 @@ export function assertThere(
 }
 
 /**
- * The messages with the attributes that name the revision that they fit, the latest one first
- * (https://cloud.google.com/pubsub/docs/associate-schema-topic). Throws INVALID_ARGUMENT for one that fits none, and
- * NOT_FOUND when the schema was deleted.
+ * Validates each message against the allowed revisions, newest first, and adds attributes that name the matching
+ * revision (https://cloud.google.com/pubsub/docs/associate-schema-topic). Throws INVALID_ARGUMENT if a message matches
+ * no revision, and NOT_FOUND if the schema was deleted.
  */
 export function stamped(
   schemas: Pick<Schemas, 'find'>,
@@ -71,7 +73,7 @@ export function stamped(
   });
 }
 
-/** Throws INVALID_ARGUMENT when the data do not fit this one revision. */
+/** Throws INVALID_ARGUMENT if the data does not match this revision. */
 export function assertFits({ schema, judge }: Revision, encoding: string, data: Buffer): void {
   if (!isEncoding(encoding)) throw invalidArgument('No encoding provided.');
   const why = judge.violation(encoding, data);
@@ -79,8 +81,8 @@ export function assertFits({ schema, judge }: Revision, encoding: string, data: 
 }
 
 /**
- * The settings with one field of them changed, by its name in camel case: the service takes paths such as
- * `schema_settings.first_revision_id`. Undefined where there is no such field.
+ * Returns the settings with one field updated, for mask paths such as `schema_settings.first_revision_id`. `field` is
+ * in camel case. Returns undefined for an unknown field.
  */
 export function changedSettings(
   current: SchemaSettings | null | undefined,
@@ -110,7 +112,7 @@ function fitting(name: string, allowed: readonly Revision[], encoding: Encoding,
   );
 }
 
-/** In the words of the service: https://github.com/googleapis/google-cloud-go/issues/8179 */
+/** Uses the service's wording: https://github.com/googleapis/google-cloud-go/issues/8179 */
 function refusal(encoding: Encoding, type: SchemaType, revisionInfo: string): Error {
   return new DetailedError(
     status.INVALID_ARGUMENT,
@@ -124,7 +126,9 @@ function refusal(encoding: Encoding, type: SchemaType, revisionInfo: string): Er
   );
 }
 
-/** Those that the settings allow, oldest first: none where one of the two ends was deleted. */
+/**
+ * Returns the revisions that the settings allow, oldest first. Returns none if the first or last revision was deleted.
+ */
 function within(
   revisions: readonly Revision[],
   { firstRevisionId, lastRevisionId }: SchemaSettings,
