@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { manualClock } from './manual-clock.ts';
 import { testServer, until } from './pubsub/test-server.ts';
 
-test('underWay counts the pushes that have no response yet', async (t) => {
+test('the deprecated underWay() counts pushes that have no response yet', async (t) => {
   const open: ServerResponse[] = [];
   const endpoint = createServer((_, response) => void open.push(response));
   await once(endpoint.listen(0, '127.0.0.1'), 'listening');

@@ -81,11 +81,11 @@ const REJECTED: readonly (readonly [string, RegExp])[] = [
 
 const contents = ({ path: _path, locate: _locate, ...rest }: Config): object => rest;
 
-test('rejects YAML that parsers read differently, and says how to fix it', async () => {
+test('loadConfig rejects YAML that parsers interpret differently, and suggests a fix', async () => {
   for (const [text, problem] of REJECTED) await assertProblems(text, problem);
 });
 
-test('reads UTF-16 like UTF-8', () => {
+test('loadConfig reads a UTF-16 file the same as a UTF-8 file', () => {
   const utf16 = Buffer.from(`\uFEFF${FILE.replaceAll('\n', '\r\n')}`, 'utf16le');
   for (const bytes of [utf16, Buffer.from(utf16).swap16()])
     assert.deepEqual(contents(load(bytes)), contents(load(FILE)));
@@ -94,7 +94,7 @@ test('reads UTF-16 like UTF-8', () => {
 const env = { ...process.env, CHECKPOINT_DISABLE: '1' };
 const skip = spawnSync('terraform', ['version'], { env }).status !== 0 && 'terraform is not on the path';
 
-test("Terraform's yamldecode reads every accepted file alike", { skip }, () => {
+test("Terraform's yamldecode and loadConfig agree on every accepted file", { skip }, () => {
   for (const [index, text] of ACCEPTED.entries()) writeFileSync(join(FOLDER, `${index}.yaml`), text);
   const input = `base64encode(jsonencode([for i in range(${ACCEPTED.length}) : yamldecode(file("\${i}.yaml"))]))`;
   const output = execFileSync('terraform', ['console'], {

@@ -17,11 +17,11 @@ import {
 
 export type LineProblem = Readonly<{ line: number; text: string }>;
 
-/** What is expected of a node. This only selects the advice. */
+/** The kind of value that is expected at a node. It only affects the advice in the error. */
 type Role = 'key' | 'boolean' | 'text';
 const BOOLEAN_KEYS = new Set(['once', 'inOrder', 'later', 'existing', 'createApp', 'alerts', 'desk']);
 
-/** `source` is text that `parseYamlOrJson` has read as `value`. */
+/** `value` must be the result of parsing `source` with `parseYamlOrJson`. */
 export function portabilityProblems(source: string, value: unknown): LineProblem[] {
   const lines = source.split(/\r\n?|\n/);
   const lineCounter = new LineCounter();

@@ -43,7 +43,10 @@ export const publishersTo = (
 ): Readonly<Record<string, FunctionConfig>> =>
   Object.fromEntries(Object.entries(functions).filter(([, each]) => targetsOf(each).includes(topic)));
 
-/** Returns one `FILE:LINE: warning: TEXT` line for each combination that starts but cannot keep its promises. */
+/**
+ * Returns one `FILE:LINE: warning: TEXT` line for each combination of settings that runs but cannot provide its
+ * guarantees.
+ */
 export const configWarnings = (config: Config): string[] =>
   consumersOf(config).flatMap((consumer) => {
     const { name, topic, settings } = consumer;

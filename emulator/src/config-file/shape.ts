@@ -1,4 +1,4 @@
-/** Validates a config file against its JSON Schema, and words the errors for people. */
+/** Validates a config file against its JSON Schema, and turns the errors into readable messages. */
 import { createRequire } from 'node:module';
 import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
 import { CONFIG_SCHEMA } from '../assets.ts';
@@ -8,7 +8,7 @@ import { explainUnsettable } from './variables.ts';
 
 const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
 
-/** These errors only announce that errors of a member follow. */
+/** Errors with these keywords only wrap the more specific errors of a child value. */
 const SUMMARIES = new Set([
   '$ref',
   'allOf',

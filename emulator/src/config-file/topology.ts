@@ -1,8 +1,11 @@
-/** Everything that follows from a config file, as plain data. Names are IDs unless a comment says otherwise. */
+/**
+ * The resources and settings derived from a config file, as plain data. Names are short IDs unless a comment says
+ * otherwise.
+ */
 import type { DeployedSubscriber, FunctionKind } from '../model/index.js';
 import type { SubscriberConfig, Variables } from './config.ts';
 
-/** No subscription expires. */
+/** Subscriptions are created without an expiration policy. */
 export type Subscription = Readonly<{
   name: string;
   topic: string;
@@ -24,12 +27,12 @@ export type DerivedFunction = Readonly<{
   module?: string;
   subscription: string;
   deadLetterTopic: string;
-  /** With Desk or `RETURN_TOPIC`, the name of the return topic and of its subscription. */
+  /** The name of the return topic and its subscription. It is set only with Desk or `RETURN_TOPIC`. */
   returnTopic?: string;
   /** With `OUTBOX: "on"` in `env:`, the topics that the sweep may publish to. */
   outboxTopics?: readonly string[];
   swept: boolean;
-  /** Without addresses: `WAKE_URL`, `WAKE_SERVICE_ACCOUNT` and the emulators' hosts. */
+  /** The function's environment, excluding the addresses `WAKE_URL`, `WAKE_SERVICE_ACCOUNT` and the emulator hosts. */
   variables: Variables;
 }>;
 
@@ -42,7 +45,7 @@ type AppSettings = Readonly<{
   version: 1;
   project: string;
   firestore: Readonly<{ database: string; prefix: string }>;
-  /** Queues have full names. */
+  /** `queues` holds full resource names. */
   delay?: Readonly<{ queues: readonly string[]; republisher: Readonly<{ service: string }> }>;
   subscribers: Readonly<Record<string, DerivedSubscriber>>;
 }>;
@@ -52,11 +55,11 @@ export type Topology = Readonly<{
   region: string;
   topics: readonly Readonly<{ name: string; existing: boolean }>[];
   subscriptions: readonly Subscription[];
-  /** Full names. A queue is absent if nothing uses it. */
+  /** Full resource names. A queue is absent if it is unused. */
   queues: Readonly<{ delay?: string; wake?: string }>;
   functions: readonly DerivedFunction[];
   subscribers: Readonly<Record<string, DerivedSubscriber>>;
-  /** Absent if nothing delays. Its address is that of App Engine; a deployment to Cloud Run replaces it. */
+  /** Absent if no consumer delays messages. The address is for App Engine, and a Cloud Run deployment replaces it. */
   republisher?: Readonly<{
     service: string;
     allowedTopics: readonly string[];

@@ -24,6 +24,6 @@ const UNSETTABLE: readonly (readonly [RegExp, string])[] = [
   [/PASSWORD|SECRET|TOKEN|API_?KEY/, 'everybody who may view the function could read the secret'],
 ];
 
-/** Returns the reason why the schema omits a variable that is more than a typo. */
+/** Returns why a known variable cannot be set, or undefined if the name is not such a variable. */
 export const explainUnsettable = (name: string): string | undefined =>
   UNSETTABLE.find(([pattern]) => pattern.test(name))?.[1];

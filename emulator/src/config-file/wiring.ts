@@ -43,7 +43,7 @@ function* collisions(config: Config): Generator<Problem> {
     const owner = topics.get(topic);
     if (owner !== undefined) yield { keys, text: `${topic} is ${owner}. Choose another topic` };
   }
-  // Each of those topics has a subscription of the same name.
+  // Each dead-letter and return topic has a subscription of the same name.
   const subscriptions = new Map(topics);
   for (const { name, subscription } of functions)
     subscriptions.set(subscription, `the subscription of ${name}`);
@@ -126,7 +126,7 @@ function* lostOrder({ functions, subscribers }: Config): Generator<Problem> {
   const ordering = Object.entries(functions).filter(([, { kind }]) => ORDERING.includes(kind));
   for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {
     const [source] = ordering.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
-    // Debounce and newest wins do not depend on the order of arrival.
+    // `debounce` and `latest` do not depend on arrival order.
     if (source === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
     yield {
       keys: ['subscribers', name],

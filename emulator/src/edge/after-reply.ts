@@ -1,12 +1,15 @@
 /**
- * Doing something when a client has got the reply to its call. A server knows of a reply only that it was written; an
- * HTTP/2 peer answers a PING in its turn, behind the frames of the reply. So a PING that is written after the reply, and
- * acknowledged, says that the reply is there, however busy the client is.
+ * Runs a callback after a client has received the reply to its call. The server only knows that it wrote the reply, but
+ * an HTTP/2 peer processes frames in order. An acknowledged PING that was sent after the reply therefore proves that
+ * the reply arrived, however busy the client is.
  */
 import type { Server } from '@grpc/grpc-js';
 import { onCall } from './grpc-timeout.ts';
 
-/** `peer` as `call.getPeer()` gives it. `act` is called later, once, whatever becomes of the connection. */
+/**
+ * `peer` is the value of `call.getPeer()`. `act` is called asynchronously and exactly once, even if the connection
+ * fails.
+ */
 export type AfterReply = (peer: string, act: () => void) => void;
 
 type Session = Readonly<{
@@ -16,15 +19,18 @@ type Session = Readonly<{
   once(event: 'close', listener: () => void): unknown;
 }>;
 
-/** What waits for the next PING of a connection: one at a time, because a peer may take many for an attack. */
+/**
+ * The callbacks that wait for a connection's next PING. Only one PING is sent at a time, because a peer may treat many
+ * as an attack.
+ */
 type Waiting = { session: Session; acts: (() => void)[]; pinging: boolean };
 
-/** Turns of the event loop in which @grpc/grpc-js writes a reply with its trailers. */
+/** The number of event loop turns that @grpc/grpc-js needs to write a reply and its trailers. */
 const REPLY_TURNS = 3;
-/** For a client that does not acknowledge: it is stopped, or about to go. */
+/** The timeout for a client that does not acknowledge the PING, because it is stopped or disconnecting. */
 const LONGEST_MS = 100;
 
-/** Called when the server's HTTP/2 server exists. Throws as `onCall` does. */
+/** Call this after the HTTP/2 server has been created. Throws like `onCall`. */
 export function afterReplies(server: Server): AfterReply {
   const connections = new Map<string, Waiting>();
   onCall(server, (_, stream) => {

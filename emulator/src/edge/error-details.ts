@@ -1,6 +1,6 @@
 /**
- * What Google's APIs add to an error: messages of google.rpc, which gRPC carries in a trailer that the client libraries
- * read, and REST as `error.details` (https://cloud.google.com/apis/design/errors#error_model).
+ * The google.rpc details that Google's APIs attach to errors. gRPC carries them in a trailer that the client libraries
+ * read, and REST returns them as `error.details` (https://cloud.google.com/apis/design/errors#error_model).
  */
 import { Metadata } from '@grpc/grpc-js';
 import { toJson } from './proto-json.ts';
@@ -9,7 +9,7 @@ import { StatusError } from './status.ts';
 
 type Detail = Readonly<
   | { type: 'Help'; links: readonly Readonly<{ description: string; url: string }>[] }
-  /** `reason` is in capitals, `domain` is the service's own name. */
+  /** `reason` is in upper case, and `domain` is the service's name. */
   | { type: 'ErrorInfo'; reason: string; domain: string; metadata: Readonly<Record<string, string>> }
 >;
 
@@ -26,7 +26,7 @@ export class DetailedError extends StatusError {
   }
 }
 
-/** The details in the trailers of a call, as REST shows them. */
+/** Converts the error details in a call's trailers to their REST format. */
 export function detailsIn(trailers: Metadata | undefined): readonly object[] {
   const [bytes] = trailers?.get(TRAILER) ?? [];
   if (!Buffer.isBuffer(bytes)) return [];

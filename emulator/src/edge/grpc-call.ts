@@ -1,4 +1,6 @@
-/** Calls to a local server without a vendor's client: a small client made from the service's own definition. */
+/**
+ * A minimal gRPC client, built from a service definition, for calling a local server without Google's client libraries.
+ */
 import {
   Client,
   type ClientDuplexStream,
@@ -8,20 +10,20 @@ import {
 } from '@grpc/grpc-js';
 
 export type Caller = Readonly<{
-  /** Resolves with the answer, or with the list of all answers of a stream. Rejects with the server's ServiceError. */
+  /** Resolves with the response, or with all responses of a stream. Rejects with the server's ServiceError. */
   call(method: string, request: object): Promise<unknown>;
-  /** Opens a stream in both directions, without a deadline. */
+  /** Opens a bidirectional stream without a deadline. */
   stream(method: string, headers?: Readonly<Record<string, string>>): ClientDuplexStream<object, unknown>;
   close(): void;
 }>;
 
-/** `target`: `host:port`, or a port on the loopback interface. `limitMs`: the deadline of each call. */
+/** `target` is `host:port` or a loopback port. `limitMs` is the deadline of each call. */
 export function caller(target: number | string, definition: ServiceDefinition, limitMs = 10_000): Caller {
   const address = typeof target === 'number' ? `127.0.0.1:${target}` : target;
   const client = new Client(address, credentials.createInsecure(), {
-    // As large as the servers send (see grpc-server.ts).
+    // Matches the servers' send limit (see grpc-server.ts).
     'grpc.max_receive_message_length': 32 * 1024 * 1024,
-    // A new caller is a new connection.
+    // Gives each client its own connection.
     'grpc.use_local_subchannel_pool': 1,
   });
   const codecOf = (method: string) => {
@@ -52,9 +54,12 @@ export function caller(target: number | string, definition: ServiceDefinition, l
   };
 }
 
-/** V8 keeps an ended call until its next full collection, so the call gets bytes, not the objects of a message. */
+/**
+ * Calls carry encoded bytes instead of message objects, because V8 keeps a finished call until its next full garbage
+ * collection.
+ */
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-/** As Google's server clients name themselves to an emulator; Google's Firestore emulator lists nothing for others. */
+/** Google's server clients send this header to emulators. Without it, Google's Firestore emulator lists nothing. */
 const metadataOf = (headers = {}): Metadata =>
   Metadata.fromHttp2Headers({ authorization: 'Bearer owner', ...headers });

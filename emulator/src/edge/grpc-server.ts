@@ -1,6 +1,6 @@
 /**
- * A server on the loopback interface, which speaks gRPC and REST on one port. A method that a service does not implement
- * is answered UNIMPLEMENTED by @grpc/grpc-js itself, and counted.
+ * A loopback server that serves gRPC and REST on one port. @grpc/grpc-js returns UNIMPLEMENTED for methods without a
+ * handler, and these calls are counted.
  */
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from 'node:net';
 import {
@@ -17,28 +17,31 @@ import { type RestHandler, restOver } from './rest.ts';
 import { countUnimplemented, methodOf } from './unimplemented.ts';
 import { refusingUnknownFields } from './unknown-fields.ts';
 
-/** Larger than any answer of the services (a Pub/Sub message: 10 MB). */
+/** Larger than any response. A Pub/Sub message can have 10 MB. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
-/** Requests are measured by the services, which say INVALID_ARGUMENT: RESOURCE_EXHAUSTED would be tried for ever. */
+/**
+ * The services check request sizes themselves and return INVALID_ARGUMENT. Clients would retry RESOURCE_EXHAUSTED
+ * forever.
+ */
 const ANY_SIZE = -1;
 
 export type RunningServer = Readonly<{
-  /** `host:port`, as the emulator variables want it. */
+  /** `host:port`, in the format of the emulator environment variables. */
   address: string;
   port: number;
-  /** The REST form of its methods, which its port speaks too: to be mounted on another HTTP server. */
+  /** The REST handler that this port serves. It can also be mounted on another HTTP server. */
   rest: RestHandler;
-  /** How many calls were answered UNIMPLEMENTED, by method, as in `google.pubsub.v1.Publisher/CreateTopic`. */
+  /** Returns the number of UNIMPLEMENTED responses per method, such as `google.pubsub.v1.Publisher/CreateTopic`. */
   unimplemented(): Readonly<Record<string, number>>;
-  /** Stops accepting, ends open streams, resolves when the port is free. May be called twice. */
+  /** Stops listening, ends open streams and resolves when the port is free. It is safe to call more than once. */
   close(): Promise<void>;
 }>;
 
-/** What happens to the connections of a server while it runs, as if its process or the network had failed. */
+/** Adds controls that simulate a process or network failure. */
 export type GrpcServer = RunningServer &
   Readonly<{
     afterReply: AfterReply;
-    /** Destroys all connections and listens no more. Resolves when the port is free. */
+    /** Destroys all connections and stops listening. Resolves when the port is free. */
     down(): Promise<void>;
     /** Listens again on the same port. Rejects when another process has taken it. */
     up(): Promise<void>;
@@ -46,15 +49,15 @@ export type GrpcServer = RunningServer &
   }>;
 
 export type ServeOptions = Readonly<{
-  /** Called when a client's connection has ended, with the peer's name as `call.getPeer()` gives it. */
+  /** Called when a client's connection closes. `peer` has the format of `call.getPeer()`. */
   onDisconnect?: (peer: string) => void;
-  /** Puts itself around the handler of each method. */
+  /** Wraps each method's handler. */
   intercept?: Intercept;
-  /** Answers the paths that Google's emulator has beside those of the service. */
+  /** Handles the extra paths that Google's emulator adds to the service's API. */
   emulatorPaths?: RestHandler;
 }>;
 
-/** `name` as in `CreateTopic`; `cut` destroys the connection of a peer. */
+/** `name` is a method name such as `CreateTopic`. `cut` destroys a peer's connection. */
 export type Intercept = (
   name: string,
   definition: Rpc,
@@ -63,11 +66,10 @@ export type Intercept = (
 ) => UntypedHandleCall;
 
 /**
- * Serves on 127.0.0.1. Port 0 takes any free port.
- * Throws an error that names the port when another process listens on it.
+ * Serves on 127.0.0.1. Port 0 selects any free port. Throws an error that names the port if it is in use.
  *
- * The listening socket is this server's own, and hands its connections to @grpc/grpc-js: that is how the end of a
- * connection can be seen when no call is in flight on it.
+ * This server owns the listening socket and passes connections to @grpc/grpc-js, so that it can detect a disconnect
+ * even when no call is in flight.
  */
 export async function serve(
   port: number,
@@ -102,7 +104,7 @@ export async function serve(
   const http = restServer(
     async (...request) => (await emulatorPaths?.(...request)) ?? rest.handle(...request),
   );
-  /** Connections that @grpc/grpc-js does not know, and so does not close. */
+  /** Connections that were not passed to @grpc/grpc-js, which therefore does not close them. */
   const others = new Set<Socket>();
   const listener = createServer((socket) => {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
@@ -150,7 +152,7 @@ export async function serve(
   };
 }
 
-/** Throws an error that names the port when another process listens on it. */
+/** Throws an error that names the port if it is in use. */
 export async function assertFree(port: number): Promise<void> {
   const probe = createServer();
   await listen(probe, port);

@@ -7,7 +7,7 @@ import { systemClock } from '../clock.ts';
 import { startFirestore } from '../firestore/index.ts';
 import { boundedTimeout } from './grpc-timeout.ts';
 
-test('a timeout that a timer can hold is left as it is, a longer one becomes the longest', () => {
+test("boundedTimeout caps a timeout that exceeds Node's timer limit and leaves other values unchanged", () => {
   for (const value of ['0n', '1m', '60100m', '30M', '2147483S', '596H', '99999999u', 'x', '', '123456789S']) {
     assert.equal(boundedTimeout(value), value);
   }
@@ -16,9 +16,9 @@ test('a timeout that a timer can hold is left as it is, a longer one becomes the
   }
 });
 
-// Cut to 32 bits, the first would be negative and the second 704 ms.
+// Truncated to 32 bits, the first timeout would be negative and the second 704 ms.
 for (const timeout of ['27000H', '4294968S']) {
-  test(`a call with a deadline of ${timeout} may send its request late`, async (t) => {
+  test(`a call with a grpc-timeout of ${timeout} does not expire before its delayed request arrives`, async (t) => {
     const server = await startFirestore({ clock: systemClock() });
     const session = connect(`http://${server.address}`);
     t.after(async () => {
@@ -33,14 +33,14 @@ for (const timeout of ['27000H', '4294968S']) {
       'grpc-timeout': timeout,
     });
     let status: unknown;
-    // An answer without a message has its status in its headers.
+    // A response without a message carries its status in the headers.
     for (const event of ['response', 'trailers'] as const) {
       call.on(event, (headers: Record<string, unknown>) => (status ??= headers['grpc-status']));
     }
     const closed = once(call, 'close');
     call.resume();
     await wait(900);
-    // One message, not compressed: field 1 is the database.
+    // Sends one uncompressed message, whose field 1 is the database.
     const database = Buffer.from('projects/p/databases/d');
     const message = Buffer.concat([Buffer.from([0x0a, database.length]), database]);
     call.end(Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]));

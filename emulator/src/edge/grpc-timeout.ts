@@ -1,8 +1,8 @@
 /**
- * The deadlines that clients send with their calls, kept within what a timer of Node's can hold.
+ * Caps client deadlines at the maximum delay of a Node timer.
  *
- * @grpc/grpc-js 1.14 cuts the milliseconds of `grpc-timeout` to 32 bits, so that a deadline of years (Python's
- * client sends 27000 hours with an ordered publish) ends the call before its request has arrived.
+ * @grpc/grpc-js 1.14 truncates the milliseconds of `grpc-timeout` to 32 bits, so a very long deadline ends the call
+ * before its request arrives. Python's client sends 27000 hours with an ordered publish.
  */
 import type { Server } from '@grpc/grpc-js';
 
@@ -15,17 +15,17 @@ const MILLISECONDS: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** 24.8 days: the most whole seconds in 2^31 - 1 ms. A client whose deadline is longer ends its calls itself. */
+/** The whole seconds in 2^31 - 1 ms (24.8 days). A client with a longer deadline enforces it itself. */
 const LONGEST_SECONDS = 2_147_483;
 
-/** The value of a `grpc-timeout` header, or the longest that is safe. What is malformed stays so. */
+/** Caps a `grpc-timeout` header value at the safe maximum. A malformed value is returned unchanged. */
 export function boundedTimeout(value: string): string {
   const [, digits, unit = ''] = /^(\d{1,8})\s*([HMSmun])$/.exec(value) ?? [];
   const milliseconds = Number(digits) * (MILLISECONDS[unit] ?? 0);
   return milliseconds > LONGEST_SECONDS * 1_000 ? `${LONGEST_SECONDS}S` : value;
 }
 
-/** Bounds the deadline of every call that comes to the server from now on. Throws as `onCall` does. */
+/** Caps the deadline of every later call to the server. Throws like `onCall`. */
 export function boundDeadlines(server: Server): void {
   onCall(server, (headers) => {
     const timeout = headers['grpc-timeout'];
@@ -34,8 +34,8 @@ export function boundDeadlines(server: Server): void {
 }
 
 /**
- * Shows the headers of every call, and its HTTP/2 stream, that comes to the server from now on, before @grpc/grpc-js looks at them. Called when
- * its HTTP/2 server exists. Throws when @grpc/grpc-js no longer keeps its HTTP/2 servers where they are looked for.
+ * Passes the headers and HTTP/2 stream of every later call to `look`, before @grpc/grpc-js reads them. Call this after
+ * the HTTP/2 server has been created. Throws if @grpc/grpc-js no longer has its `http2Servers` field.
  */
 export function onCall(
   server: Server,
@@ -46,7 +46,7 @@ export function onCall(
     throw new Error('this version of @grpc/grpc-js has no http2Servers: look again at how it takes calls');
   }
   for (const each of servers.keys() as Iterable<StreamSource>) {
-    // Before the listener that @grpc/grpc-js has set, which reads the same object.
+    // Runs before the @grpc/grpc-js listener, which reads the same headers object.
     each.prependListener('stream', (stream, headers) => look(headers, stream));
   }
 }

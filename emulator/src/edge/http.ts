@@ -1,6 +1,6 @@
 /**
- * HTTP/1 on the port of a gRPC server, as Google's emulators have it: scripts send REST requests to the address in
- * `PUBSUB_EMULATOR_HOST`, and wait for `GET /` to answer. Every request passes the guard against web pages first.
+ * Serves HTTP/1 on a gRPC server's port, like Google's emulators. Scripts send REST requests to `PUBSUB_EMULATOR_HOST`
+ * and poll `GET /` for readiness. Every request is first checked for a cross-site origin.
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -11,13 +11,13 @@ import { type RestAnswer, restError } from './rest-error.ts';
 import type { RestHandler } from './rest.ts';
 import { invalidArgument, notFound } from './status.ts';
 
-/** Above a publish request of 10 MB in base64. */
+/** Large enough for a 10 MB publish request in base64. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024;
 
-/** How the preface of an HTTP/2 client begins (RFC 9113, 3.4), and no method of HTTP/1. */
+/** The start of the HTTP/2 client preface (RFC 9113, 3.4). No HTTP/1 method starts with it. */
 const PREFACE = 'PRI';
 
-/** Waits for the first bytes of a connection, puts them back, and says which protocol the client speaks. */
+/** Peeks at a connection's first bytes and reports whether the client uses HTTP/2. */
 export function onProtocol(socket: Socket, take: (isHttp2: boolean) => void): void {
   const look = (): void => {
     const first = socket.read(PREFACE.length) as Buffer | null;
@@ -28,7 +28,7 @@ export function onProtocol(socket: Socket, take: (isHttp2: boolean) => void): vo
   socket.on('readable', look).on('error', () => socket.destroy());
 }
 
-/** A server that listens nowhere: it is given connections with `emit('connection', socket)`. */
+/** Creates a server that does not listen. Pass it connections with `emit('connection', socket)`. */
 export function restServer(handle: RestHandler): Server {
   async function answer(request: IncomingMessage): Promise<RestAnswer> {
     const { method = 'GET', url = '/' } = request;
@@ -47,24 +47,25 @@ export function restServer(handle: RestHandler): Server {
       .then(({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
       })
-      // The client has gone.
+      // The client has disconnected.
       .catch(() => response.destroy());
   });
 }
 
-/** Undefined for a body of more than `limit` bytes. */
+/** Returns undefined if the body exceeds `limit` bytes. */
 export async function readBody(request: IncomingMessage, limit: number): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request) {
     size += (chunk as Buffer).length;
-    // The rest is read and thrown away, so that the answer can be sent.
+    // Data beyond the limit is read and discarded, so that a response can still be sent.
     if (size <= limit) chunks.push(chunk as Buffer);
-    // Node reads dozens of chunks in a turn, and V8 may answer each with milliseconds of garbage collection.
+    // Yields to the event loop, because Node reads dozens of chunks per turn and each may cause milliseconds of garbage
+    // collection.
     if (chunks.length > 1) await nextTurn();
   }
   if (size > limit) return undefined;
-  // Buffer.concat would copy a saved state of hundreds of megabytes in one turn.
+  // Copies in steps, because Buffer.concat would block the event loop for a saved state of hundreds of megabytes.
   const body = Buffer.allocUnsafe(size);
   let filled = 0;
   await runInTurns(forEach(chunks, (chunk) => (filled += chunk.copy(body, filled))));

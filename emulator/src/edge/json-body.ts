@@ -1,7 +1,9 @@
 /** Parses the JSON body of a request to the REST API or the control API. */
 import { checkJsonDepth, decodeJson, MAX_DOCUMENT_DEPTH, toUtf8 } from '../input/index.js';
 
-/** Throws an error that names the cause. An integer that a number would round is returned as a string of its digits. */
+/**
+ * Throws an error that names the cause. An integer that is too large for a JavaScript number is returned as a string.
+ */
 export function parseJsonBody(body: Buffer): unknown {
   // `curl --data-binary @FILE` sends the file in the encoding that it was saved in.
   const utf8 = toUtf8(body, 'the body');

@@ -1,8 +1,8 @@
 /**
- * Times in proto3 JSON: a Timestamp as RFC 3339, a Duration as seconds with an `s`
- * (https://protobuf.dev/programming-guides/json). Reading returns undefined for what is neither.
+ * Reads and writes proto3 JSON times: a Timestamp as RFC 3339, and a Duration as seconds with an `s` suffix
+ * (https://protobuf.dev/programming-guides/json). The readers return undefined for invalid input.
  */
-/** As the methods get them. */
+/** The deserialized form that the gRPC handlers receive. */
 export type Timestamp = Readonly<{ seconds: string; nanos: number }>;
 export type Duration = Timestamp;
 
@@ -15,9 +15,9 @@ export function readTimestamp(text: string): Timestamp | undefined {
   if (found === null) return undefined;
   const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = found.slice(1, 7).map(Number);
   const [, , , , , , , fraction = '', sign, hours, minutes] = found;
-  // Date.UTC takes the years below 100 for those of the twentieth century.
+  // Date.UTC is avoided, because it maps years below 100 to the twentieth century.
   const at = new Date(0).setUTCFullYear(year, month - 1, day);
-  // 30 February is a number of milliseconds too, though of another day.
+  // An invalid date such as 30 February rolls over into the next month, so the day is checked.
   const isDay = month >= 1 && month <= 12 && new Date(at).getUTCDate() === day;
   if (!isDay || hour > 23 || minute > 59 || second > 59) return undefined;
   const offset = sign === undefined ? 0 : Number(`${sign}1`) * (Number(hours) * 3600 + Number(minutes) * 60);
@@ -30,19 +30,19 @@ export function readTimestamp(text: string): Timestamp | undefined {
 export function readDuration(text: string): Duration | undefined {
   const [, sign, seconds, fraction = ''] = SECONDS.exec(text) ?? [];
   if (seconds === undefined) return undefined;
-  // Zero has no sign.
+  // `|| 0` avoids negative zero.
   return { seconds: `${sign}${seconds}`, nanos: Number(`${sign}${nanosOf(fraction)}`) || 0 };
 }
 
 export const writeTimestamp = ({ seconds, nanos }: Timestamp): string =>
   `${new Date(Number(seconds) * 1000).toISOString().slice(0, 19)}${fractionOf(nanos)}Z`;
 
-/** Of zero or more: this server's durations are never negative. */
+/** Handles only non-negative durations, because this server has no others. */
 export const writeDuration = ({ seconds, nanos }: Duration): string => `${seconds}${fractionOf(nanos)}s`;
 
 const nanosOf = (fraction: string): number => Number(fraction.padEnd(9, '0'));
 
-/** With 0, 3, 6 or 9 digits, as the mapping has it. */
+/** Formats the fraction with 0, 3, 6 or 9 digits, as proto3 JSON requires. */
 function fractionOf(nanos: number): string {
   return nanos === 0
     ? ''

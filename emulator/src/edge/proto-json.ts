@@ -1,7 +1,7 @@
 /**
- * Messages from and to proto3 JSON (https://protobuf.dev/programming-guides/json), by their descriptors. Reading is strict:
- * what a message cannot hold is INVALID_ARGUMENT in the service's wording, and never dropped. A field is known by its JSON
- * name and by that of the proto; null is an absent field.
+ * Converts messages to and from proto3 JSON (https://protobuf.dev/programming-guides/json), using their descriptors.
+ * Parsing is strict: invalid input throws INVALID_ARGUMENT with the real service's message. Both JSON and proto field
+ * names are accepted, and null means an absent field.
  */
 import protobuf from 'protobufjs';
 import { readDuration, readTimestamp, type Timestamp, writeDuration, writeTimestamp } from './json-times.ts';
@@ -22,7 +22,7 @@ export function kindOf({ type, resolvedType }: protobuf.Field): string {
   return resolvedType instanceof protobuf.Enum ? 'enum' : 'message';
 }
 
-/** The field at a path such as `retry_config.maxAttempts`; undefined where the message has none. */
+/** Returns the field at a path such as `retry_config.maxAttempts`, or undefined if there is none. */
 export function fieldAt(type: protobuf.Type, path: string): protobuf.Field | undefined {
   const [name = '', ...rest] = camelCase(path).split('.');
   const field = Object.hasOwn(type.fields, name) ? type.fields[name] : undefined;
@@ -32,7 +32,7 @@ export function fieldAt(type: protobuf.Type, path: string): protobuf.Field | und
     : undefined;
 }
 
-/** The message as its serializer takes it. `at` is the path so far, for the texts of errors. */
+/** Converts JSON to the form that the serializer accepts. `at` is the current field path, for error messages. */
 export function fromJson(type: protobuf.Type, json: unknown, at = ''): Message {
   if (!isObject(json)) throw invalidValue(json, at);
   const message: Message = {};
@@ -63,7 +63,7 @@ function readField(field: protobuf.Field, json: unknown, at: string): unknown {
   throw invalidValue(json, at);
 }
 
-/** Undefined: the value is none of the field's type. */
+/** Returns undefined if the value does not have the field's type. */
 function readValue(field: protobuf.Field, json: unknown, at: string): unknown {
   const { resolvedType: type } = field;
   const kind = kindOf(field);
@@ -95,7 +95,7 @@ const TEXTS: Readers = {
   string: (text) => text,
   /** Google's guide to pulling over REST sends `"returnImmediately": "false"`. */
   bool: (text) => [true, false].find((value) => String(value) === text),
-  /** Of both alphabets, with or without padding. */
+  /** Accepts standard and URL-safe base64, with or without padding. */
   bytes(text) {
     const digits = text.replace(/={1,2}$/, '');
     if (/[^A-Za-z0-9+/_-]/.test(digits) || digits.length % 4 === 1) return undefined;
@@ -106,7 +106,7 @@ const TEXTS: Readers = {
   FieldMask: (text) => ({ paths: text === '' ? [] : text.split(',').map((path) => snakeCase(path.trim())) }),
 };
 
-/** A message as its deserializer gives it. A field with the default of its type is left out, except in a oneof. */
+/** Converts a deserialized message to JSON. Fields with default values are omitted, except in a oneof. */
 export function toJson(type: protobuf.Type, message: object, enumsAsInts = false): Message {
   const json: Message = {};
   for (const field of type.fieldsArray) {
@@ -144,7 +144,7 @@ function writeValue(field: protobuf.Field, value: unknown, enumsAsInts: boolean)
   return kind === 'Value' ? Object.values(json)[0] : json;
 }
 
-/** The one field of a wrapper such as Int32Value, which JSON shows without its wrapper. */
+/** Returns the value field of a wrapper type such as Int32Value, which JSON represents without the wrapper. */
 const wrappedIn = (field: protobuf.Field): protobuf.Field | undefined =>
   field.resolvedType instanceof protobuf.Type && kindOf(field).endsWith('Value')
     ? field.resolvedType.fields['value']

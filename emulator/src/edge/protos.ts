@@ -1,8 +1,6 @@
 /**
- * The descriptors of the three services, from the protos that Google's client packages ship. Codecs, the JSON form, REST
- * routes, the methods that faults can name and the table of fields are all derived from them.
- *
- * A process reads each file once, when it first needs it.
+ * Loads the three services' descriptors from the protos in Google's client packages. The codecs, JSON mapping, REST
+ * routes, fault methods and field table are all derived from them. Each file is read once, on first use.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -10,20 +8,23 @@ import { dirname, join } from 'node:path';
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 
-/** A method as @grpc/grpc-js takes it, with its descriptors. */
+/** A @grpc/grpc-js method definition, extended with its descriptors. */
 export type Rpc = ServiceDefinition[string] &
   Readonly<{ request: protobuf.Type; response: protobuf.Type; http: readonly HttpRule[] }>;
 
 /** A binding of `google.api.http`. `body` names the field that the body holds; `*` is the whole request. */
 export type HttpRule = Readonly<{ verb: string; template: string; body: string | undefined }>;
 
-/** Methods by their names, as in `CreateTopic`. */
+/** Method definitions keyed by name, such as `CreateTopic`. */
 export type Definition = Readonly<Record<string, Rpc>>;
 
-/** How messages look to the methods: camel case, 64-bit numbers as strings, enums as names, defaults filled in. */
+/**
+ * The decoded format that handlers receive: camel case, 64-bit integers as strings, enums as names, and defaults filled
+ * in.
+ */
 const FORM = { longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true };
 
-/** The package that ships the protos of a folder; google-gax ships all others. */
+/** Maps a proto folder to the package that ships it. All other protos come from google-gax. */
 const PACKAGES = [
   ['google/pubsub/', '@google-cloud/pubsub'],
   ['google/firestore/', '@google-cloud/firestore'],
@@ -45,18 +46,20 @@ export const firestoreDefinition = (): Definition =>
 
 export const cloudTasksDefinition = (): Definition => serviceOf(TASKS, 'google.cloud.tasks.v2.CloudTasks');
 
-/** All methods of one server. Those of Pub/Sub's four services have different names. */
+/**
+ * Returns all methods of one server. Pub/Sub's four services can be merged, because their method names are distinct.
+ */
 export function definitionOf(server: 'pubsub' | 'firestore' | 'tasks'): Definition {
   if (server === 'pubsub') return Object.assign({}, ...Object.values(pubsubServiceDefinitions()));
   return server === 'firestore' ? firestoreDefinition() : cloudTasksDefinition();
 }
 
-/** A message by its name within the package, as in `Topic`. */
+/** Looks up a message type by its short name, such as `Topic`. */
 export const pubsubType = (name: string): protobuf.Type =>
   load(PUBSUB).lookupType(`google.pubsub.v1.${name}`);
 export const tasksType = (name: string): protobuf.Type =>
   load(TASKS).lookupType(`google.cloud.tasks.v2.${name}`);
-/** `Status`, or one of its details. */
+/** Looks up `Status` or one of its detail types. */
 export const statusType = (name: string): protobuf.Type =>
   load('google/rpc/status.proto', 'google/rpc/error_details.proto').lookupType(`google.rpc.${name}`);
 
@@ -115,14 +118,14 @@ function load(...files: string[]): protobuf.Root {
   const known = roots.get(files.join());
   if (known !== undefined) return known;
   const root = new protobuf.Root();
-  // google/api only declares options, which the parser keeps without their declarations.
+  // Skips google/api, which only declares options. The parser keeps options without their declarations.
   root.resolvePath = (_, file) => (file.startsWith('google/api/') ? null : pathOf(file));
   root.loadSync(files).resolveAll();
   roots.set(files.join(), root);
   return root;
 }
 
-/** The packages' `exports` hide their protos, so the search goes upwards from the main entry. */
+/** The packages' `exports` hide their protos, so this searches upward from the main entry point. */
 function pathOf(file: string): string {
   const name = PACKAGES.find(([folder]) => file.startsWith(folder))?.[1] ?? 'google-gax';
   const entry = generatedClientOf(createRequire(import.meta.url).resolve(name), name);

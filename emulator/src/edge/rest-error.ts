@@ -23,7 +23,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [status.DEADLINE_EXCEEDED]: 504,
 };
 
-/** What was thrown, as an answer: a status error by its code, anything else as INTERNAL. */
+/** Converts a thrown error to a REST response. An error without a status code becomes INTERNAL. */
 export function restError(error: unknown): RestAnswer {
   const { code = status.INTERNAL, details = String(error), metadata } = error as Partial<ServiceError>;
   const more = detailsIn(metadata);

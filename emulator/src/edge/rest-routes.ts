@@ -1,18 +1,18 @@
-/** Which RPC an HTTP request stands for, by the `google.api.http` annotations of the protos. */
+/** Routes an HTTP request to an RPC, using the protos' `google.api.http` annotations. */
 import { camelCase } from './proto-json.ts';
 import type { Definition, HttpRule, Rpc } from './protos.ts';
 
 export type Route = Readonly<{
   name: string;
   rpc: Rpc;
-  /** The fields that the path holds, with their values, still escaped. */
+  /** The request fields that the path sets, with their values still URL-encoded. */
   bound: readonly (readonly [path: string, value: string])[];
   body: HttpRule['body'];
 }>;
 
 const VARIABLE = /\{([a-z_.]+)(?:=([^}]+))?\}/g;
 
-/** Pub/Sub reads policies with GET: its service configuration says so, which no proto holds. */
+/** Pub/Sub also accepts GET for IAM policies. That binding is in its service configuration, not in a proto. */
 const MORE: Readonly<Record<string, HttpRule>> = {
   '/google.iam.v1.IAMPolicy/GetIamPolicy': {
     verb: 'GET',
@@ -21,11 +21,11 @@ const MORE: Readonly<Record<string, HttpRule>> = {
   },
 };
 
-/** The fields in a template, as in `queue.name`. */
+/** Returns the field paths in a template, such as `queue.name`. */
 export const variablesOf = (template: string): readonly string[] =>
   [...template.matchAll(VARIABLE)].map(([, field = '']) => camelCase(field));
 
-/** The router gives undefined where no method has the path. A stream of requests has no REST form. */
+/** Returns a router, which returns undefined if no method matches. Client-streaming methods have no REST route. */
 export function routesOf(definition: Definition): (method: string, path: string) => Route | undefined {
   const routes = Object.entries(definition)
     .filter(([, rpc]) => !rpc.requestStream)
@@ -34,7 +34,7 @@ export function routesOf(definition: Definition): (method: string, path: string)
         .concat(MORE[rpc.path] ?? [])
         .map((rule) => ({ name, rpc, ...rule, pattern: patternOf(rule.template) })),
     )
-    // Custom verbs come first: `…/a:listRevisions` would also pass for a name with a colon.
+    // Custom verbs come first, because `…/a:listRevisions` would also match as a name that contains a colon.
     .toSorted((a, b) => Number(b.template.includes(':')) - Number(a.template.includes(':')));
   return (method, path) => {
     for (const { verb, pattern, template, ...route } of routes) {
@@ -49,7 +49,7 @@ export function routesOf(definition: Definition): (method: string, path: string)
   };
 }
 
-/** Firestore's templates for documents and collections overlap; a document is what has its segments in pairs. */
+/** Firestore's document and collection templates overlap. A document path has an even number of segments. */
 const WILDCARDS: Readonly<Record<string, string>> = {
   '/*/**': '(?:/[^/]+/[^/]+)+',
   '/**': '(?:/[^/]+/[^/]+)*',

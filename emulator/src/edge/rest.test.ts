@@ -29,7 +29,7 @@ const pubsub = (method: string, path: string, body?: object) =>
 const firestore = (method: string, path: string, body?: object) =>
   ask(stack.addresses.firestore, method, `/v1/${DOCUMENTS}${path}`, body);
 
-test('every binding in the protos leads to its own method', () => {
+test('every HTTP binding in the protos routes to its own method', () => {
   for (const definition of SERVICES.map(definitionOf)) {
     const routeOf = routesOf(definition);
     for (const [name, { http, requestStream }] of Object.entries(definition)) {
@@ -44,7 +44,7 @@ test('every binding in the protos leads to its own method', () => {
   }
 });
 
-test('a script sets Pub/Sub up and resets it on the gRPC port, as with Google’s emulator', async () => {
+test('Pub/Sub serves REST and /reset on its gRPC port, like Google’s emulator', async () => {
   assert.equal(await (await fetch(`http://${stack.addresses.pubsub}`)).text(), 'Ok\n');
   await pubsub('PUT', 'topics/orders');
   await pubsub('PUT', 'subscriptions/billing', { topic: 'projects/p/topics/orders' });
@@ -61,7 +61,7 @@ test('a script sets Pub/Sub up and resets it on the gRPC port, as with Google’
   assert.deepEqual(await pubsub('GET', 'topics'), { status: 200, body: {} });
 });
 
-test('Firestore gives back values of every kind, also those that are the default of their type', async () => {
+test('Firestore REST round-trips every value type, including default values', async () => {
   const fields = {
     none: { nullValue: null },
     no: { booleanValue: false },
@@ -81,7 +81,7 @@ test('Firestore gives back values of every kind, also those that are the default
   assert.deepEqual(listed.body.documents[0].fields, { no: fields.no, zero: fields.zero });
 });
 
-test('a query answers with a list, and the path of Google’s emulator empties the database', async () => {
+test("runQuery returns a JSON array, and the emulator's DELETE path empties the database", async () => {
   for (const id of ['a', 'b']) await firestore('PATCH', `/users/${id}`, {});
   const structuredQuery = { from: [{ collectionId: 'users' }], limit: 1 };
   const { body } = await firestore('POST', ':runQuery', {
@@ -96,13 +96,13 @@ test('a query answers with a list, and the path of Google’s emulator empties t
   assert.equal((await firestore('GET', '/users/a')).status, 404);
 });
 
-test('refuses two members of a oneof, and an integer beyond 64 bits', async () => {
+test('REST rejects two members of a oneof, and an integer that exceeds 64 bits', async () => {
   for (const a of [{ stringValue: '', booleanValue: true }, { integerValue: '9223372036854775808' }]) {
     assert.equal((await firestore('PATCH', '/users/c', { fields: { a } })).status, 400);
   }
 });
 
-test('a connection that never says its protocol does not keep a server from closing', async () => {
+test('a connection that sends no bytes does not block the server from closing', async () => {
   const server = await startPubsub();
   const silent = connect(server.port, '127.0.0.1').resume();
   await once(silent, 'connect');
@@ -110,18 +110,18 @@ test('a connection that never says its protocol does not keep a server from clos
   await Promise.all([server.close(), once(silent, 'close')]);
 });
 
-test('a question mark within the query is a part of its value', async () => {
+test('a question mark inside a query parameter is kept in its value', async () => {
   for (const [i, address] of [stack.addresses.firestore, new URL(stack.addresses.control).host].entries()) {
     const { body } = await ask(address, 'POST', `/v1/${DOCUMENTS}/asked?documentId=why?${i}`, {});
     assert.equal(body.name, `${DOCUMENTS}/asked/why?${i}`);
   }
 });
 
-test('the system parameter $.xgafv is no field of the request', async () => {
+test('the system parameter $.xgafv is accepted and ignored', async () => {
   assert.equal((await pubsub('GET', 'topics?$.xgafv=2')).status, 200);
 });
 
-test('a pull may quote its boolean, as the example in Google’s guide does', async () => {
+test('a REST pull accepts a quoted boolean, as in Google’s guide', async () => {
   await pubsub('PUT', 'topics/quoted');
   await pubsub('PUT', 'subscriptions/quoted', { topic: 'projects/p/topics/quoted' });
   await pubsub('POST', 'topics/quoted:publish', { messages: [{ data: 'AAE=' }] });

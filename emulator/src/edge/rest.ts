@@ -1,6 +1,6 @@
 /**
- * The REST form of a service, for `curl`, `gcloud` and clients with `fallback: true`. A request becomes the gRPC call that
- * a client library would make, so limits, errors, policies and faults are the server's own.
+ * Serves a service's REST API for `curl`, `gcloud` and clients with `fallback: true`. Each request is translated to a
+ * gRPC call, so the same limits, errors, policies and faults apply.
  */
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { type Caller, caller } from './grpc-call.ts';
@@ -11,7 +11,7 @@ import { type RestAnswer, restError } from './rest-error.ts';
 import { type Route, routesOf } from './rest-routes.ts';
 import { invalidArgument } from './status.ts';
 
-/** `query` without its question mark. Undefined where the path is none of the handler's. */
+/** `query` excludes the question mark. Returns undefined if the handler does not serve the path. */
 export type RestHandler = (
   method: string,
   path: string,
@@ -22,15 +22,19 @@ export type RestHandler = (
 export type Rest = Readonly<{ handle: RestHandler; close(): void }>;
 
 /**
- * Parameters of every Google API (https://cloud.google.com/apis/docs/system-parameters) that are no fields of a request:
- * they name the caller, or the layout. `fields` and `callback` would change the answer, and are refused as unknown.
+ * System parameters of all Google APIs (https://cloud.google.com/apis/docs/system-parameters). They identify the caller
+ * or select the format, and are not request fields. `fields` and `callback` would change the response, so they are
+ * rejected as unknown.
  */
 const SYSTEM = /^\$?(?:alt|access_token|key|oauth_token|prettyPrint|quotaUser|\.?xgafv)$/;
 
-/** Longer than a call can wait for the locks of a transaction, which lives for 270 s. */
+/** Longer than a call can wait for a transaction's locks, because a transaction lasts at most 270 s. */
 const LIMIT_MS = 300_000;
 
-/** Over the gRPC server at `address`, this package's or Google's. It connects for the first request. Never rejects. */
+/**
+ * Translates REST requests for the gRPC server at `address`, which may be this package's or Google's. It connects on
+ * the first request, and the handler never rejects.
+ */
 export function restOver(address: string, definition: Definition): Rest {
   const routeOf = routesOf(definition);
   let client: Caller | undefined;
@@ -50,7 +54,7 @@ export function restOver(address: string, definition: Definition): Rest {
       const write = (message: unknown): object => toJson(route.rpc.response, message as object, enumsAsInts);
       return { status: 200, body: Array.isArray(reply) ? reply.map(write) : write(reply) };
     } catch (error) {
-      // A channel that was refused backs off. The next request takes a new one, because the server may be up again.
+      // A channel backs off after a refused connection. Closing it lets the next request reconnect immediately.
       if ((error as Partial<ServiceError>).code === status.UNAVAILABLE) close();
       return restError(error);
     }
@@ -58,7 +62,7 @@ export function restOver(address: string, definition: Definition): Rest {
   return { handle, close };
 }
 
-/** Google's own clients ask for enums as numbers. */
+/** Google's own clients request enums as numbers. */
 function wantsInts(alt: string): boolean {
   if (alt === 'json' || alt === 'json;enum-encoding=int') return alt !== 'json';
   throw invalidArgument(
@@ -66,7 +70,9 @@ function wantsInts(alt: string): boolean {
   );
 }
 
-/** The request in JSON, from body, query and path. The path wins: it names what the request is about. */
+/**
+ * Builds the JSON request from the body, query and path. The path takes precedence, because it identifies the resource.
+ */
 function requestOf(route: Route, parameters: URLSearchParams, body: Buffer): unknown {
   const json = readBody(body);
   let request: unknown = {};
@@ -103,13 +109,13 @@ function readParameter({ rpc }: Route, name: string, texts: readonly string[]): 
   return field.repeated ? values : values.at(-1);
 }
 
-/** What is no object stays as it is: `fromJson` refuses it with its place. */
+/** A non-object is left unchanged, so that `fromJson` rejects it with its location. */
 function withField(json: unknown, [name, ...rest]: readonly string[], value: unknown): unknown {
   if (name === undefined) return value;
   return isObject(json) ? { ...json, [name]: withField(json[name] ?? {}, rest, value) } : json;
 }
 
-/** Undefined when there is none: Google's client sends `""` with a DELETE. */
+/** Returns undefined for an empty body, and for the `""` that Google's client sends with DELETE. */
 function readBody(body: Buffer): unknown {
   const text = body.toString('utf8').trim();
   if (text === '' || text === '""') return undefined;

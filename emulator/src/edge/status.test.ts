@@ -4,13 +4,13 @@ import { testServer } from '../pubsub/test-server.ts';
 
 const parent = 'projects/test-project';
 
-test('a refusal arrives although its text quotes half of an emoji', async (t) => {
+test('an error status reaches the client even if its message quotes half of a surrogate pair', async (t) => {
   const { call } = await testServer(t);
   const schema = { type: 'AVRO', definition: '😀' };
   await assert.rejects(call('ValidateSchema', { parent, schema }), { code: 3 });
 });
 
-test('a refusal arrives although it quotes more than headers can hold', async (t) => {
+test('an error status reaches the client even if it quotes input larger than the header limit', async (t) => {
   const { call } = await testServer(t);
   const long = '語'.repeat(100_000);
   await assert.rejects(call('GetTopic', { topic: long }), { code: 3 });

@@ -1,14 +1,14 @@
-/** The errors that the methods of all three services answer with, over gRPC and over REST. */
+/** The status errors that all three services return, over gRPC and REST. */
 import { status } from '@grpc/grpc-js';
 
-/** A character takes up to nine bytes in a header, and HTTP/2 peers refuse headers of more than 64 KiB. */
+/** A character takes up to nine bytes in a header, and HTTP/2 peers reject headers over 64 KiB. */
 const MAX_CHARACTERS = 4_000;
-/** A text of this size stays whole, so that it can name a document, whose name may have 6 KiB. */
+/** A message up to this size is not truncated, so that it can include a document name of up to 6 KiB. */
 const WHOLE_BYTES = 8_000;
 
 /**
- * Makes a text that quotes a request safe to send with a status. @grpc/grpc-js throws on half of a surrogate pair, which a
- * shortened quotation may hold, and that ends the process.
+ * Makes a message that quotes request data safe to send in a status. A truncated quote may contain half of a surrogate
+ * pair, which would make @grpc/grpc-js throw and crash the process.
  */
 export const fitForHeader = (text: string): string =>
   (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > WHOLE_BYTES
@@ -16,7 +16,7 @@ export const fitForHeader = (text: string): string =>
     : text
   ).toWellFormed();
 
-/** An error that a method answers: `code` is a gRPC status, as in `status.NOT_FOUND`. */
+/** An error that a method returns to the client. `code` is a gRPC status, such as `status.NOT_FOUND`. */
 export class StatusError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
@@ -24,7 +24,7 @@ export class StatusError extends Error {
     this.name = 'StatusError';
     this.code = code;
   }
-  /** What @grpc/grpc-js sends. */
+  /** The property that @grpc/grpc-js sends as the status message. */
   get details(): string {
     return this.message;
   }
@@ -35,7 +35,10 @@ export const invalidArgument = (message: string): StatusError =>
   new StatusError(status.INVALID_ARGUMENT, message);
 export const unimplemented = (message: string): StatusError => new StatusError(status.UNIMPLEMENTED, message);
 
-/** What a method threw, as its answer. Any other error is a bug of the server: it is logged, and answered INTERNAL. */
+/**
+ * Converts a thrown error to a status. Anything other than a StatusError is a server bug, which is logged and returned
+ * as INTERNAL.
+ */
 export function toStatus(error: unknown, method: string, log: (line: string) => void): StatusError {
   if (error instanceof StatusError) return error;
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -1,6 +1,6 @@
 /**
- * How a plain function becomes a gRPC method, in all three servers: what it returns is the answer, and a StatusError that
- * it throws is the status.
+ * Adapts a plain function to a unary gRPC handler. Its return value becomes the response, and a thrown StatusError
+ * becomes the status.
  */
 import type { handleUnaryCall, ServerUnaryCall } from '@grpc/grpc-js';
 import type { Definition, Rpc } from './protos.ts';
@@ -8,7 +8,9 @@ import { toStatus } from './status.ts';
 
 export type Log = (line: string) => void;
 
-/** Kept beside the request, because what a deserializer throws reaches the client as INTERNAL. */
+/**
+ * Validation errors are stored per request, because an error thrown by a deserializer reaches the client as INTERNAL.
+ */
 const refusals = new WeakMap<object, unknown>();
 
 export function unary<Request extends object, Response>(
@@ -28,7 +30,10 @@ export function unary<Request extends object, Response>(
   };
 }
 
-/** The definition, with a check of the encoded requests of some unary methods. What `check` throws is the answer. */
+/**
+ * Adds a check of the encoded request to the unary methods that match `methods`. An error from `check` becomes the
+ * call's status.
+ */
 export function withBytesChecked(
   definition: Definition,
   methods: RegExp,

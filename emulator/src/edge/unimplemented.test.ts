@@ -7,7 +7,7 @@ import { testBed } from '../firestore/testing.ts';
 import { testServer, topicName } from '../pubsub/test-server.ts';
 import { countUnimplemented } from './unimplemented.ts';
 
-test('counts options that Pub/Sub refuses, by method', async (t) => {
+test('Pub/Sub counts UNIMPLEMENTED responses by method, but not other errors', async (t) => {
   const { server, call } = await testServer(t);
   await assert.rejects(call('CreateTopic', { name: topicName('keyed'), messageTransforms: [{}] }), {
     code: 12,
@@ -18,7 +18,7 @@ test('counts options that Pub/Sub refuses, by method', async (t) => {
   });
 });
 
-test('counts what Cloud Tasks refuses, over gRPC and REST together', async (t) => {
+test('Cloud Tasks counts UNIMPLEMENTED responses over gRPC and REST together', async (t) => {
   const { client, parent, queue, tasks, close } = await startFixture();
   t.after(close);
   await client.createQueue({ parent, queue: { name: queue } });
@@ -31,7 +31,7 @@ test('counts what Cloud Tasks refuses, over gRPC and REST together', async (t) =
   });
 });
 
-test('counts a stream that Firestore has not, and a service that was not described to it', async (t) => {
+test('Firestore counts calls to an unimplemented streaming method and to an unknown service', async (t) => {
   const { call, server, close } = await testBed(systemClock());
   const client = new Client(server.address, credentials.createInsecure());
   t.after(async () => {
@@ -52,7 +52,7 @@ test('counts a stream that Firestore has not, and a service that was not describ
   });
 });
 
-test('counts no more names than it can hold, whatever is called', () => {
+test('countUnimplemented tracks at most 1,000 method names and groups the rest as "others"', () => {
   const { count, counts } = countUnimplemented();
   for (let n = 0; n < 1_500; n += 1) count(`some.Service/Method${n}`);
   count('some.Service/Method0');

@@ -1,6 +1,6 @@
 /**
- * Counts the calls that were answered UNIMPLEMENTED, by the full name of their method: methods and whole services that
- * a server does not have, and options that it refuses. So a user sees what was missed.
+ * Counts UNIMPLEMENTED responses by full method name, so that a user can see which unsupported methods, services and
+ * options were used.
  */
 import {
   type MethodDefinition,
@@ -13,9 +13,9 @@ import {
 } from '@grpc/grpc-js';
 
 export type Unimplemented = Readonly<{
-  /** `method` as in `google.pubsub.v1.Publisher/CreateTopic`. */
+  /** `method` has the form `google.pubsub.v1.Publisher/CreateTopic`. */
   count(method: string): void;
-  /** The same, for a handler of the method at `path`. */
+  /** Wraps the handler of the method at `path`, and counts its UNIMPLEMENTED errors. */
   watched(
     path: string,
     definition: MethodDefinition<unknown, unknown>,
@@ -24,7 +24,7 @@ export type Unimplemented = Readonly<{
   counts(): Readonly<Record<string, number>>;
 }>;
 
-/** Names come from outside: what exceeds this many is counted together. */
+/** Clients choose the names, so any names beyond this limit share one counter. */
 const MAX_NAMES = 1_000;
 const OTHERS = 'others';
 
@@ -61,5 +61,5 @@ export function countUnimplemented(): Unimplemented {
   };
 }
 
-/** The name of a method without the slash that begins its path. */
+/** Returns the method name, which is its path without the leading slash. */
 export const methodOf = (path: string): string => path.replace(/^\//, '');

@@ -1,6 +1,6 @@
 /**
- * Refuses to create or update a resource with fields that the protos of this server lack. Decoding drops them silently, so
- * a newer client could ask for something (an HTTP target of a queue, say) and believe that it has it.
+ * Rejects create and update requests with fields that this server's protos lack. Decoding would drop them silently, so
+ * a newer client could request a feature, such as a queue's HTTP target, and assume that it applies.
  */
 import protobuf from 'protobufjs';
 import type { Definition } from './protos.ts';
@@ -14,7 +14,7 @@ export const refusingUnknownFields = (definition: Definition): Definition =>
     throw unimplemented(`${request.name} has field ${field} (by number), which this server does not know.`);
   });
 
-/** The path of the first unknown field, as in `2.17` for field 17 of field 2. Expects bytes that decode. */
+/** Returns the path of the first unknown field, such as `2.17` for field 17 of field 2. The bytes must be decodable. */
 function unknownField(bytes: Uint8Array, type: protobuf.Type): string | undefined {
   const reader = protobuf.Reader.create(bytes);
   while (reader.pos < reader.len) {

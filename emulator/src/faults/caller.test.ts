@@ -16,7 +16,10 @@ const killing = (when: string) => ({
   rules: [{ service: 'pubsub', method: 'CreateTopic', nth: 1, action: { type: 'kill-caller', when } }],
 });
 
-/** One gRPC call without a client library, which would take a second to load. It exits when it gets an answer. */
+/**
+ * A script that makes one gRPC call and exits on the response. It avoids a client library, which would take a second to
+ * load.
+ */
 const CREATE_TOPIC = `
   const [address, name] = process.argv.slice(1);
   const headers = { ':method': 'POST', ':path': '/google.pubsub.v1.Publisher/CreateTopic', 'content-type': 'application/grpc' };
@@ -28,7 +31,7 @@ for (const [when, isCreated] of [
   ['before', false],
   ['after', true],
 ] as const) {
-  test(`kills the caller ${when} its call is applied, and no answer reaches it`, async (t) => {
+  test(`kill-caller kills the process ${when} its call is applied, and no response reaches it`, async (t) => {
     const topic = `projects/demo-project/topics/${when}`;
     const child = spawn(process.execPath, ['-e', CREATE_TOPIC, stack.addresses.pubsub, topic]);
     const exited = once(child, 'exit');
@@ -43,7 +46,7 @@ for (const [when, isCreated] of [
   });
 }
 
-test('refuses to kill while no caller is attached, and refuses a second caller', (t) => {
+test('rejects a kill-caller rule without an attached caller, and rejects a second caller', (t) => {
   assert.throws(() => stack.faults.set(killing('before')), /rules\[0\].*no caller is attached/);
   t.after(stack.faults.attachCaller({ kill: async () => {} }));
   assert.throws(() => stack.faults.attachCaller({ kill: async () => {} }), /already attached/);
@@ -56,7 +59,7 @@ function client(t: TestContext): Firestore {
   return firestore;
 }
 
-test('onCall decides about each call, and learns the status of one whose reply is lost', async (t) => {
+test("onCall chooses each call's fault and receives its status even if the reply is lost", async (t) => {
   const seen: string[] = [];
   t.after(
     stack.faults.attachCaller({

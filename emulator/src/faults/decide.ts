@@ -5,10 +5,12 @@
 import { createHash } from 'node:crypto';
 import type { Rule, Service } from './plan.ts';
 
-/** A call as a rule sees it: the n-th of this method on this resource, counted from 1. */
+/** Identifies a call as the nth call of a method on a resource, counted from 1. */
 export type Call = Readonly<{ service: Service; method: string; resource: string; n: number }>;
 
-/** `share`: the first 32 bits of a SHA-256 over all that decides, read as a fraction of 1. */
+/**
+ * For `share`, the first 32 bits of a SHA-256 hash of the seed, rule and call are used as a fraction between 0 and 1.
+ */
 export function fires(seed: number, index: number, rule: Rule, call: Call): boolean {
   if (rule.nth !== undefined) return rule.nth.includes(call.n);
   if (rule.share === undefined) return true;
@@ -29,7 +31,7 @@ export function wildcard(pattern: string): (resource: string) => boolean {
     const end = resource.length - last.length;
     if (!resource.startsWith(first) || !resource.endsWith(last)) return false;
     let at = first.length;
-    // The earliest place for each part leaves the most for those behind it.
+    // Matching each part at its earliest position leaves the most room for the later parts.
     for (const part of inner) {
       const found = resource.indexOf(part, at);
       if (found < 0) return false;

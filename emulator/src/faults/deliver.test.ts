@@ -4,7 +4,7 @@ import { manualClock } from '../manual-clock.ts';
 import { subscriptionName, testServer, text, texts } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 
-/** A server on a clock that stands, with rules about what the subscription `work` is handed. */
+/** Starts a server on a manual clock, with `deliver` fault rules for the subscription `work`. */
 async function faulty(
   t: TestContext,
   rules: readonly object[],
@@ -23,7 +23,7 @@ async function faulty(
       'orders',
       ...texts.map((text) => ({ data: Buffer.from(text), orderingKey: 'k' })),
     ));
-  /** What is handed over until nothing more is, each message acknowledged before the next is asked for. */
+  /** Pulls and acknowledges one message at a time until none is available. Returns their concatenated data. */
   const drain = async (): Promise<string> => {
     const all: string[] = [];
     for (let round = 0; round < 50; round += 1) {
@@ -37,7 +37,7 @@ async function faulty(
   return { ...server, clock, faults, publish, keyed, drain };
 }
 
-test('hands a message over later on the clock, others meanwhile', async (t) => {
+test("a delay fault postpones one delivery on the stack's clock while other messages are delivered", async (t) => {
   const { publish, drain, clock, server } = await faulty(t, [
     { nth: 2, action: { type: 'delay', ms: 5_000 } },
   ]);
@@ -51,7 +51,7 @@ test('hands a message over later on the clock, others meanwhile', async (t) => {
   assert.equal(server.stats().backlog, 0);
 });
 
-test('holds the whole line of an ordering key back with a delayed message', async (t) => {
+test('a delay fault also holds back later messages with the same ordering key', async (t) => {
   const { keyed, publish, drain, clock } = await faulty(
     t,
     [{ nth: 3, action: { type: 'delay', ms: 5_000 } }],
@@ -66,7 +66,7 @@ test('holds the whole line of an ordering key back with a delayed message', asyn
   assert.equal(await drain(), 'bc');
 });
 
-test('hands a message over twice, with an ack ID each, and never again once they are over', async (t) => {
+test('a duplicate fault delivers two copies with different ack IDs, and the extra copy is not retried', async (t) => {
   const { publish, pull, ack, drain, clock, server } = await faulty(t, [
     { nth: 1, action: { type: 'duplicate' } },
   ]);
@@ -83,7 +83,7 @@ test('hands a message over twice, with an ack ID each, and never again once they
   assert.deepEqual([server.stats().outstanding, server.stats().backlog], [0, 0]);
 });
 
-test('the second copy comes though the first is acknowledged already, and a nack of it brings nothing back', async (t) => {
+test("a duplicate is delivered even after the original's ack, and nacking it causes no redelivery", async (t) => {
   const { publish, pull, ack, nack, drain } = await faulty(t, [{ nth: 1, action: { type: 'duplicate' } }]);
   await publish('a');
   await ack('work', ...(await pull('work', 1)));
@@ -93,7 +93,7 @@ test('the second copy comes though the first is acknowledged already, and a nack
   assert.equal(await drain(), '');
 });
 
-test('an acknowledged second copy leaves the first as it is: it comes again when it is not acknowledged', async (t) => {
+test('acknowledging a duplicate does not acknowledge the original', async (t) => {
   const { publish, pull, ack, nack, drain } = await faulty(t, [{ nth: 1, action: { type: 'duplicate' } }]);
   await publish('a');
   const [first, copy] = await pull('work');
@@ -102,7 +102,7 @@ test('an acknowledged second copy leaves the first as it is: it comes again when
   assert.equal(await drain(), 'a');
 });
 
-test('a second copy that fails is no dead text', async (t) => {
+test('nacking a duplicate on the last attempt does not dead-letter the message', async (t) => {
   const { publish, pull, ack, nack, call, server, faults, create } = await faulty(t, []);
   await create('dead', 'graves');
   await call('UpdateSubscription', {
@@ -123,7 +123,7 @@ test('a second copy that fails is no dead text', async (t) => {
   assert.deepEqual([server.stats().backlog, server.stats().outstanding], [0, 0]);
 });
 
-test('a second copy stands right behind the first, before what follows it in its line', async (t) => {
+test('with an ordering key, a duplicate directly follows its original', async (t) => {
   const { keyed, drain } = await faulty(t, [{ nth: [1, 2], action: { type: 'duplicate' } }], {
     enableMessageOrdering: true,
   });
@@ -131,7 +131,7 @@ test('a second copy stands right behind the first, before what follows it in its
   assert.equal(await drain(), 'aabbc');
 });
 
-test('hands no second copy to an exactly-once subscription, and records that', async (t) => {
+test('a duplicate fault is skipped and logged on an exactly-once subscription', async (t) => {
   const { publish, drain, faults } = await faulty(t, [{ action: { type: 'duplicate' } }], {
     enableExactlyOnceDelivery: true,
   });
@@ -140,14 +140,14 @@ test('hands no second copy to an exactly-once subscription, and records that', a
   assert.match(faults.log()[0]?.skipped ?? '', /exactly-once/);
 });
 
-test('lets a message be overtaken by as many later ones as the window says', async (t) => {
+test('a reorder fault lets `window` later messages overtake a message', async (t) => {
   const { publish, pull, drain } = await faulty(t, [{ nth: 2, action: { type: 'reorder', window: 3 } }]);
   await publish('a', 'b', 'c', 'd', 'e', 'f', 'g');
   assert.equal(texts(await pull('work')), 'a,c,d,e,b,f,g');
   assert.equal(await drain(), '');
 });
 
-test('a message that nothing overtakes comes when its time is over', async (t) => {
+test('a reordered message is delivered after atMostMs if too few messages overtake it', async (t) => {
   const { publish, drain, clock } = await faulty(t, [
     { nth: 1, action: { type: 'reorder', window: 3 } },
     { nth: 3, action: { type: 'reorder', window: 1, atMostMs: 50 } },
@@ -162,7 +162,7 @@ test('a message that nothing overtakes comes when its time is over', async (t) =
   assert.equal(await drain(), 'a');
 });
 
-test('keeps the order of an ordering key, and records that', async (t) => {
+test('a reorder fault is skipped and logged for messages with an ordering key', async (t) => {
   const { keyed, drain, faults } = await faulty(t, [{ action: { type: 'reorder', window: 1 } }], {
     enableMessageOrdering: true,
   });
@@ -172,7 +172,7 @@ test('keeps the order of an ordering key, and records that', async (t) => {
   assert.match(faults.log()[0]?.skipped ?? '', /ordering key/);
 });
 
-test('what is held back is in a seek, in the limits of a client, and gone with its retention', async (t) => {
+test('a message held by a reorder fault still obeys pull limits, seek and retention', async (t) => {
   const { publish, pull, drain, call, clock, server, faults } = await faulty(
     t,
     [{ nth: 1, action: { type: 'reorder', window: 2, atMostMs: 3_600_000 } }],

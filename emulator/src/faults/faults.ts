@@ -1,6 +1,6 @@
 /**
- * Fault injection. The servers ask this module whether each call should fail, and it records every injected fault. It
- * counts calls per method and resource from the time a plan is set, but only for methods that have a rule.
+ * Fault injection. The servers query this module for each call's fault, and it records every injected fault. It counts
+ * calls per method and resource from the time a plan is set, but only for methods that have a rule.
  */
 import type { Clock } from '../clock.ts';
 import type { Caller } from './caller.ts';
@@ -63,7 +63,7 @@ export type Faults = Readonly<{
    * attached.
    */
   attachCaller(caller: Caller): () => void;
-  /** For the servers. */
+  /** Used by the servers. Returns the attached caller, if any. */
   caller(): Caller | undefined;
   /** For the servers. Returns whether any rule matches the method and, if given, the resource. */
   concern(service: Service, method: string, resource?: string): boolean;
@@ -76,7 +76,7 @@ export type Faults = Readonly<{
 }>;
 
 type Prepared = Readonly<{ rule: Rule; index: number; matches: (resource: string) => boolean }>;
-/** One method of one resource: how many calls, and how often each rule that is about it has fired. */
+/** The call count for one method and resource, and how often each matching rule has fired. */
 type Counter = { n: number; readonly rules: readonly { readonly prepared: Prepared; fired: number }[] };
 
 const NONE: Plan = { seed: 0, rules: [] };
@@ -195,7 +195,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
   };
 }
 
-/** The rules by service and method, in their order. */
+/** Groups the rules by service and method, keeping their order. */
 function byMethod(rules: readonly Rule[]): Map<string, readonly Prepared[]> {
   const all = rules.map((rule, index): Prepared => ({ rule, index, matches: wildcard(rule.resource) }));
   const found = new Map<string, readonly Prepared[]>();

@@ -20,7 +20,7 @@ async function faulty(t: TestContext, ...rules: readonly object[]) {
   return { ...bed, faults, set, injected, exists };
 }
 
-test('fails a commit by its first document, and nothing is written', async (t) => {
+test('a fail rule matches a commit by its first document, and nothing is written', async (t) => {
   const { call, set, injected, exists } = await faulty(t, {
     method: 'Commit',
     resource: '*/orders/*',
@@ -33,7 +33,7 @@ test('fails a commit by its first document, and nothing is written', async (t) =
   assert.deepEqual(injected(), [['Commit', DOC, 1, 'fail']]);
 });
 
-test('a commit that is aborted, and one whose reply is lost, are made again by the real client', async (t) => {
+test("Google's client retries a transaction after an aborted commit and after a lost reply", async (t) => {
   const { db, exists, faults } = await faulty(
     t,
     { method: 'Commit', nth: 1, action: { type: 'fail', code: 'ABORTED' } },
@@ -52,14 +52,14 @@ for (const [when, written] of [
   ['before', false],
   ['after', true],
 ] as const) {
-  test(`cuts the connection ${when} a commit`, async (t) => {
+  test(`a cut fault drops the connection ${when} a commit is applied`, async (t) => {
     const { call, set, exists } = await faulty(t, { method: 'Commit', action: { type: 'cut', when } });
     await assert.rejects(call('Commit', set), { code: 14 });
     assert.equal(await exists(), written);
   });
 }
 
-test('delays a read in real time', async (t) => {
+test('a delay fault slows a Firestore read in real time', async (t) => {
   const { exists } = await faulty(t, {
     method: 'BatchGetDocuments',
     resource: DOC,
@@ -70,7 +70,7 @@ test('delays a read in real time', async (t) => {
   assert.ok(performance.now() - start >= 55);
 });
 
-test('fails a query, loses its answers, and cuts it after some of them', async (t) => {
+test('fail, lose-reply and cut faults each end a RunQuery stream with an error', async (t) => {
   const { call, db, faults } = await faulty(
     t,
     { method: 'RunQuery', nth: 1, action: { type: 'fail', code: 'INTERNAL' } },
@@ -92,7 +92,7 @@ test('fails a query, loses its answers, and cuts it after some of them', async (
   assert.deepEqual(faults.fired(), [1, 1, 1, 1]);
 });
 
-test('nothing of a query whose reply is lost arrives', async (t) => {
+test('a query with a lose-reply fault delivers no results', async (t) => {
   const { server, db } = await faulty(t, {
     method: 'RunQuery',
     action: { type: 'lose-reply', code: 'ABORTED' },
@@ -112,7 +112,7 @@ test('nothing of a query whose reply is lost arrives', async (t) => {
   assert.deepEqual([error.code, answers], [10, 0]);
 });
 
-test('the real client reads a query to its end although the connection broke on the way', async (t) => {
+test("Google's client resumes a query after a cut fault and returns every document", async (t) => {
   const { db, faults } = await faulty(t, {
     method: 'RunQuery',
     nth: 1,
@@ -127,7 +127,7 @@ test('the real client reads a query to its end although the connection broke on 
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test('cuts a listening stream after some answers; the real client listens again and misses nothing', async (t) => {
+test("Google's client resumes a listener after a cut fault and sees the latest value", async (t) => {
   const { db, injected, faults } = await faulty(t, {
     method: 'Listen',
     resource: ROOT,
@@ -151,7 +151,7 @@ test('cuts a listening stream after some answers; the real client listens again 
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test('what is injected is not counted as unimplemented; what is missing is, by name', async (t) => {
+test('an injected UNIMPLEMENTED error is not counted as an unimplemented method', async (t) => {
   const { call, set, server } = await faulty(t, {
     method: 'Commit',
     action: { type: 'fail', code: 'UNIMPLEMENTED' },

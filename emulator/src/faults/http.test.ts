@@ -9,7 +9,7 @@ const ask = async (faults: Faults, method: string, path: string, body = '', quer
   return answer as { status: number; body: Record<string, unknown> };
 };
 
-test('sets a plan, counts how often its rules fired, shows what was injected, and removes all of it', async () => {
+test('the control API sets, reports and clears a fault plan and its log', async () => {
   const faults = createFaults();
   const detach = faults.attach('pubsub', {
     clock: manualClock(5_000),
@@ -43,7 +43,7 @@ test('sets a plan, counts how often its rules fired, shows what was injected, an
   detach();
 });
 
-test('restarts a service at once, and records it', async () => {
+test('POST /faults/restart restarts a service immediately and logs it', async () => {
   const faults = createFaults();
   const seen: object[] = [];
   faults.attach('tasks', {
@@ -73,7 +73,7 @@ test('restarts a service at once, and records it', async () => {
   ]);
 });
 
-test('answers 400 with one line for what it does not understand, and leaves other paths alone', async () => {
+test('the fault routes return a one-line error for invalid requests and ignore other paths', async () => {
   const faults = createFaults();
   const wrong: readonly (readonly [string, string, string, string, number, string])[] = [
     [

@@ -16,7 +16,7 @@ import { SERVICES } from './plan.ts';
 const DEFAULT_LIMIT = 1_000;
 const MAX_LIMIT = 100_000;
 
-/** `query` without its question mark. Undefined for paths that are not of faults. Never rejects. */
+/** `query` excludes the question mark. Returns undefined for paths other than the fault routes. Never rejects. */
 export function answerFaults(
   faults: Faults,
   method: string,
@@ -93,7 +93,9 @@ function numberOf(query: URLSearchParams, name: string, absent: number, from: nu
   return whole(name, /^\d+$/.test(given) ? Number(given) : given, from, to);
 }
 
-/** A plan is usually a file that is sent with curl, so it is read like one. Throws a PlanError. */
+/**
+ * Parses the body like a file, because a plan is usually a file sent with curl. Throws a PlanError if it is invalid.
+ */
 export function parsePlanBody(body: Buffer): unknown {
   try {
     return parseJsonDocument(decodeText(body, 'the body'), 'the body').value;

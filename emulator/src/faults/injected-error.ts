@@ -6,7 +6,7 @@ import type { Action } from './plan.ts';
 
 type Of<Type extends Action['type']> = Extract<Action, { type: Type }>;
 
-/** What is answered where a connection breaks off: what a client of gRPC sees then. */
+/** The status that a gRPC client sees when its connection breaks. */
 const BROKEN = 'UNAVAILABLE';
 
 export const refusal = ({ rule }: Fault, { code = BROKEN, message }: Of<'fail'>): StatusError =>

@@ -14,13 +14,13 @@ type Kind = 'unary' | 'serverStream' | 'bidiStream' | 'deliver' | 'request' | 't
 export type Method = Readonly<{
   kind: Kind;
   about: readonly string[];
-  /** Actions beyond those of its kind. */
+  /** An extra action that the method supports, in addition to those of its kind. */
   also?: ActionType;
 }>;
 
 const WRITES = ['writes.0.update.name', 'writes.0.delete', 'writes.0.transform.document', 'database'];
 
-/** What the descriptor of an RPC does not say. */
+/** Per-method settings that cannot be derived from the RPC's descriptor. */
 const SPECIAL: Readonly<Record<string, Partial<Method>>> = {
   Publish: { also: 'duplicate' },
   Acknowledge: { also: 'drop-ack' },
@@ -51,7 +51,7 @@ export const rpcMethod = (name: string, { requestStream, responseStream, http }:
   ...SPECIAL[name],
 });
 
-/** Each action with the fields that it takes there. */
+/** The actions that each kind of method supports, with their allowed fields. */
 const FIELDS: Readonly<Record<Kind, Readonly<Partial<Record<ActionType, readonly string[]>>>>> = {
   unary: {
     fail: ['code', 'message'],
@@ -80,12 +80,12 @@ const FIELDS: Readonly<Record<Kind, Readonly<Partial<Record<ActionType, readonly
   trigger: { fail: ['status'], 'lose-reply': [], delay: ['ms'], duplicate: [], lose: [] },
 };
 
-/** The fields that the action takes with the method; undefined where it does not fit. */
+/** Returns the action's allowed fields for this method, or undefined if the method does not support the action. */
 export function fieldsOf({ kind, also }: Method, type: ActionType): readonly string[] | undefined {
   return also === type ? [] : FIELDS[kind][type];
 }
 
-/** The actions that fit the method. */
+/** Returns the actions that the method supports. */
 export function actionsOf({ kind, also }: Method): readonly string[] {
   return [...Object.keys(FIELDS[kind]), ...(also === undefined ? [] : [also])];
 }
@@ -95,7 +95,7 @@ export const isRpc = ({ kind }: Method): boolean =>
 
 const TASK_NAME = /^(projects\/[^/]+\/locations\/[^/]+\/queues\/[^/]+)\/tasks\/[^/]*$/;
 
-/** What a request is about; '' where it does not say. A task is counted with its queue. */
+/** Returns the resource that a request refers to, or '' if it names none. A task maps to its queue. */
 export function resourceOf(method: Method, message: unknown): string {
   for (const path of method.about) {
     let value: unknown = message;

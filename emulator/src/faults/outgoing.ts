@@ -8,20 +8,20 @@ import type { Clock } from '../clock.ts';
 import type { Faults } from './faults.ts';
 import type { Service } from './plan.ts';
 
-/** Ends a request that is not answered yet; what it was sent for hears nothing more. */
+/** Aborts a pending request. Its `done` callback is then never called. */
 export type Abort = () => void;
 /** Sends the request; `done` is called with the result. */
 type Send<Outcome> = (done: (outcome: Outcome) => void) => Abort;
 
 export type Outgoing<Outcome> = Readonly<{
   /**
-   * `resource`: what the request is about. Neither `send` nor this calls its `done` before it returns. What was sent
-   * twice is aborted with its first copy alone.
+   * Sends a request for `resource` through the fault plan. `done` is never called synchronously, and `send` must follow
+   * the same rule. Aborting a duplicated request aborts only the original.
    */
   send(resource: string, send: Send<Outcome>, done: (outcome: Outcome) => void): Abort;
-  /** To be added to the requests in flight: second copies, less those that wait. */
+  /** Returns the correction to the caller's in-flight count: duplicates in flight minus delayed requests. */
   beyond(): number;
-  /** Drops what waits, and the second copies. */
+  /** Cancels the delayed requests and the duplicates. */
   close(): void;
 }>;
 
@@ -30,13 +30,13 @@ export type OutgoingPorts<Outcome> = Readonly<{
   clock: Clock;
   service: Service;
   method: string;
-  /** The result of a request that was answered with this HTTP status. */
+  /** Creates the result for a response with this HTTP status. */
   answered: (status: number) => Outcome;
-  /** The result of a request whose connection broke. */
+  /** Creates the result for a broken connection. */
   broken: (why: string) => Outcome;
-  /** The result of a request that is never sent. Absent: the plan knows no such fault of the method. */
+  /** The result of a request that the `lose` action drops. Absent if the method does not support that action. */
   lost?: Outcome;
-  /** How long a second copy may stay unanswered, in milliseconds of the clock. Absent: what sends it sees to that. */
+  /** Returns a duplicate's timeout, in milliseconds on `clock`. If absent, the sender must enforce a timeout. */
   copyLimitMs?: () => number;
 }>;
 
@@ -60,7 +60,7 @@ export function outgoing<Outcome>(ports: OutgoingPorts<Outcome>): Outgoing<Outco
     copies.add(abort);
   }
 
-  /** Not sent at all. */
+  /** Reports `outcome` without sending the request. */
   function unsent(outcome: Outcome, done: (outcome: Outcome) => void): Abort {
     let over = false;
     queueMicrotask(() => {

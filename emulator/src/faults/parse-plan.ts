@@ -18,9 +18,9 @@ import {
 const MAX_RULES = 1_000;
 const MAX_NUMBERS = 10_000;
 const MAX_COUNT = 1_000_000_000;
-/** Node's largest timer: a delay of an RPC is one. */
+/** Node's maximum timer delay, because an RPC delay uses a single timer. */
 const MAX_MS = 2 ** 31 - 1;
-/** A year. */
+/** The maximum downtime is one year. */
 const MAX_DOWN_MS = 366 * 86_400_000;
 
 const ACTION_TYPES: readonly ActionType[] = [
@@ -37,7 +37,7 @@ const ACTION_TYPES: readonly ActionType[] = [
 ];
 const CODES = Object.keys(status).filter((name) => /^[A-Z_]+$/.test(name) && name !== 'OK');
 
-/** Throws a PlanError of one line. */
+/** Throws a one-line PlanError if the plan is invalid. */
 export function parsePlan(value: unknown): Plan {
   const plan = object('The plan', value);
   onlyKnown('', plan, ['seed', 'rules']);
@@ -48,7 +48,7 @@ export function parsePlan(value: unknown): Plan {
   };
 }
 
-/** The body of `POST /faults/restart`. Throws a PlanError of one line. */
+/** Parses the body of `POST /faults/restart`. Throws a one-line PlanError if it is invalid. */
 export function parseRestart(value: unknown): RestartSpec & Readonly<{ service: Service }> {
   const given = object('The restart request', value);
   onlyKnown('', given, ['service', 'state', 'downMs']);
@@ -115,7 +115,7 @@ function assertFits(place: string, service: Service, method: string, type: Actio
   onlyKnown(place, fields, known);
 }
 
-/** `*` stands for the RPCs that the action fits, with all of its fields; there must be one. */
+/** `*` matches every RPC that supports the action and all its fields. Throws if there is no such RPC. */
 function assertFitsAny(place: string, service: Service, type: ActionType, fields: Json): void {
   const all = Object.entries(methodsOf(service));
   if (all.some(([, method]) => isRpc(method) && fitsAll(method, type, fields))) return;
@@ -138,7 +138,7 @@ function fitsAll(method: Method, type: ActionType, fields: object): boolean {
   return known !== undefined && Object.keys(fields).every((field) => known.includes(field));
 }
 
-/** Whether a rule with `*` is about this RPC. */
+/** Returns whether a rule with the method `*` applies to this RPC. */
 export function fitsRpc(method: Method, { type, ...fields }: Action): boolean {
   return isRpc(method) && fitsAll(method, type, fields);
 }

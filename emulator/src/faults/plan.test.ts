@@ -9,7 +9,7 @@ const publish = (more: object, action: object = FAIL): object => ({
   rules: [{ service: 'pubsub', method: 'Publish', action, ...more }],
 });
 
-/** What is wrong, and the whole message. */
+/** Each entry is an invalid plan and its expected error message. */
 const WRONG: readonly (readonly [unknown, string])[] = [
   [undefined, 'The plan is missing. Expected: an object.'],
   [[], 'The plan is []. Expected: an object.'],
@@ -95,7 +95,7 @@ const WRONG: readonly (readonly [unknown, string])[] = [
   ] as never,
 ];
 
-test('a wrong plan is refused with its place, in one line, and the plan before it stays', () => {
+test('an invalid plan is rejected with a one-line error that names the field, and the old plan stays', () => {
   const faults = createFaults();
   faults.set(publish({ nth: 2 }));
   const before = faults.plan();
@@ -113,7 +113,7 @@ test('a wrong plan is refused with its place, in one line, and the plan before i
   assert.equal(faults.plan(), before);
 });
 
-test('a plan reads back as one that can be set again', () => {
+test('the plan that faults.plan() returns can be set again unchanged', () => {
   const faults = createFaults();
   faults.set({
     seed: 7,
@@ -136,7 +136,7 @@ test('a plan reads back as one that can be set again', () => {
   assert.deepEqual(faults.plan(), { seed: 0, rules: [] });
 });
 
-test('the first rule that fires decides, each resource is counted by itself, and times bounds each of them', () => {
+test('the first rule that fires wins, and nth and times are counted per resource', () => {
   const faults = createFaults();
   faults.set({
     rules: [
@@ -171,7 +171,7 @@ test('the first rule that fires decides, each resource is counted by itself, and
   assert.equal(seen('ab', 1), '0', 'a plan counts anew');
 });
 
-test('a star stands for the RPCs that the action fits, and for nothing that the server does by itself', () => {
+test('the method "*" matches only RPCs that support the action, not deliver or push', () => {
   const faults = createFaults();
   faults.set({ rules: [{ service: 'pubsub', action: { type: 'cut', when: 'after' } }] });
   assert.ok(faults.concern('pubsub', 'Publish'));
@@ -181,7 +181,7 @@ test('a star stands for the RPCs that the action fits, and for nothing that the 
   assert.ok(!faults.concern('firestore', 'Commit'));
 });
 
-test('what a service does not do is recorded as skipped, and counts as no injection', () => {
+test('a skipped fault is logged but does not count as fired', () => {
   const faults = createFaults();
   faults.set({
     rules: [{ service: 'pubsub', method: 'Acknowledge', times: 1, action: { type: 'drop-ack' } }],
@@ -206,23 +206,23 @@ const hits = (seed: number, share: number, resource = 't', index = 0): readonly 
     return fires(seed, index, rule(share), call);
   });
 
-test('a share of 0.2 is near a fifth of 1,000 calls, for every seed', () => {
+test('a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const { length } = hits(seed, 0.2);
-    // Four standard deviations of a fair draw: 4 * sqrt(1000 * 0.2 * 0.8) = 51.
+    // The tolerance is four standard deviations: 4 * sqrt(1000 * 0.2 * 0.8) = 51.
     assert.ok(Math.abs(length - 200) <= 51, `seed ${seed}: ${length}`);
   }
   assert.equal(hits(1, 1).length, 1_000);
 });
 
-test('another seed, another resource and another rule hit other calls; the same ones hit the same', () => {
+test('the affected calls are repeatable, and change with the seed, resource or rule index', () => {
   assert.deepEqual(hits(7, 0.2), hits(7, 0.2));
   for (const other of [hits(8, 0.2), hits(-7, 0.2), hits(7, 0.2, 'u'), hits(7, 0.2, 't', 1)]) {
     assert.notDeepEqual(other, hits(7, 0.2));
   }
 });
 
-test('records are bounded, and the count says how many are gone', () => {
+test('the fault log keeps only the latest records and counts the dropped ones', () => {
   const records = createRecords(10);
   const one = { timeMs: 0, service: 'pubsub', method: 'm', resource: 'r', rule: 0, action: 'fail' } as const;
   for (let n = 1; n <= 35; n += 1) records.add({ ...one, n });
@@ -235,7 +235,7 @@ test('records are bounded, and the count says how many are gone', () => {
   assert.deepEqual([records.all(), records.dropped()], [[], 0]);
 });
 
-test('a star stands for any characters, however many stars there are', () => {
+test('a * in a resource pattern matches any characters, even with many stars', () => {
   const fits: readonly (readonly [pattern: string, resource: string, fits: boolean])[] = [
     ['*', '', true],
     ['**', 'a', true],

@@ -8,7 +8,7 @@ import { createFaults } from './index.ts';
 const TOPIC = topicName('orders');
 const SUBSCRIPTION = subscriptionName('work');
 
-/** A server with a topic and a subscription, and one rule of Pub/Sub. */
+/** Starts a server with a topic, a subscription and one Pub/Sub fault rule. */
 async function faulty(t: TestContext, rule: object, options: Readonly<Record<string, unknown>> = {}) {
   const faults = createFaults();
   const server = await testServer(t, systemClock(), undefined, faults);
@@ -22,7 +22,7 @@ async function faulty(t: TestContext, rule: object, options: Readonly<Record<str
 const hello = { data: Buffer.from('hello') };
 const UNAVAILABLE = 14;
 
-test('fails a call before anything is done', async (t) => {
+test('a fail fault rejects a publish without storing the message', async (t) => {
   const action = { type: 'fail', code: 'RESOURCE_EXHAUSTED', message: 'too much' };
   const { call, publish, pull, injected } = await faulty(t, { method: 'Publish', nth: 1, action });
   await assert.rejects(call('Publish', { topic: TOPIC, messages: [hello] }), {
@@ -34,13 +34,13 @@ test('fails a call before anything is done', async (t) => {
   assert.deepEqual(injected(), [`Publish ${TOPIC} 1 fail`]);
 });
 
-test('loses the reply of a publish, which the real client then makes again', async (t) => {
+test("Google's client retries a publish whose reply is lost, which duplicates the message", async (t) => {
   const { pubsub, pull } = await faulty(t, { method: 'Publish', nth: 1, action: { type: 'lose-reply' } });
   await pubsub.topic('orders').publishMessage(hello);
   assert.match(texts(await pull('work')), /^hello(,hello)+$/);
 });
 
-test('loses a reply with the status that the rule names', async (t) => {
+test("a lose-reply fault applies the call and returns the rule's status code", async (t) => {
   const { call, server } = await faulty(t, {
     method: 'CreateTopic',
     action: { type: 'lose-reply', code: 'DEADLINE_EXCEEDED' },
@@ -49,7 +49,7 @@ test('loses a reply with the status that the rule names', async (t) => {
   assert.equal(server.stats().topics, 2);
 });
 
-test('publishes twice', async (t) => {
+test('a duplicate fault publishes a message twice and returns the second ID', async (t) => {
   const { publish, pull } = await faulty(t, { method: 'Publish', nth: 2, action: { type: 'duplicate' } });
   await publish('orders', { data: Buffer.from('a') });
   const [id] = await publish('orders', { data: Buffer.from('b') });
@@ -58,7 +58,7 @@ test('publishes twice', async (t) => {
   assert.equal(received[2]?.message.messageId, id, 'the client hears of the second');
 });
 
-test('delays a call in real time, and carries it out even when its client has ended it', async (t) => {
+test('a delayed publish is applied after a real-time delay, even if the client cancelled it', async (t) => {
   const { cancellable, publish, pull, server } = await faulty(t, {
     method: 'Publish',
     nth: [1, 2],
@@ -78,7 +78,7 @@ for (const [when, kept] of [
   ['before', 'again'],
   ['after', 'hello,again'],
 ] as const) {
-  test(`cuts the connection ${when} the work, with all the calls on it`, async (t) => {
+  test(`a cut fault ${when} a publish is applied ends every call on the connection`, async (t) => {
     const { call, stream, pull, publish, create } = await faulty(t, {
       method: 'Publish',
       nth: 1,
@@ -99,7 +99,7 @@ for (const [when, kept] of [
   });
 }
 
-test('answers an acknowledgement that it drops: the message comes again', async (t) => {
+test('a drop-ack fault reports success, and the message is redelivered after its deadline', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, publish, pull, ack, server } = await testServer(t, clock, undefined, faults);
@@ -115,7 +115,7 @@ test('answers an acknowledgement that it drops: the message comes again', async 
   assert.deepEqual([server.stats().outstanding, server.stats().backlog], [0, 0]);
 });
 
-test('drops a new deadline, and an acknowledgement that comes on a stream', async (t) => {
+test('a drop-ack fault also drops a nack and an ack that is sent on a stream', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, publish, pull, nack, stream, server } = await testServer(t, clock, undefined, faults);
@@ -151,7 +151,7 @@ test('drops a new deadline, and an acknowledgement that comes on a stream', asyn
   open.end();
 });
 
-test('drops no acknowledgement of an exactly-once subscription, and records that', async (t) => {
+test('a drop-ack fault is skipped and logged on an exactly-once subscription', async (t) => {
   const { faults, publish, pull, ack, server } = await faulty(
     t,
     { method: 'Acknowledge', action: { type: 'drop-ack' } },
@@ -164,7 +164,7 @@ test('drops no acknowledgement of an exactly-once subscription, and records that
   assert.deepEqual(faults.fired(), [0]);
 });
 
-test('cuts a stream when it has sent so many responses; the real subscriber opens another', async (t) => {
+test("a cut fault ends a streaming pull after afterMessages, and Google's subscriber reconnects", async (t) => {
   const { pubsub, publish, injected, faults } = await faulty(t, {
     method: 'StreamingPull',
     nth: [1, 2],
@@ -179,7 +179,7 @@ test('cuts a stream when it has sent so many responses; the real subscriber open
   subscription.on('error', () => {});
   for (const text of ['a', 'b', 'c']) {
     await publish('orders', { data: Buffer.from(text) });
-    // Each in a response of its own, so that the first stream is cut while there is more.
+    // Waiting puts each message in its own response, so the first stream is cut before the last message.
     await until(() => got.includes(text));
   }
   assert.deepEqual(injected(), [
@@ -190,7 +190,7 @@ test('cuts a stream when it has sent so many responses; the real subscriber open
   await subscription.close();
 });
 
-test('fails and delays the opening of a stream, counted by the subscription in its first request', async (t) => {
+test('fail and delay faults apply to opening a streaming pull, matched by its subscription', async (t) => {
   const { faults, stream } = await faulty(t, {
     method: 'StreamingPull',
     resource: SUBSCRIPTION,

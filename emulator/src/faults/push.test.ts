@@ -6,7 +6,7 @@ import { manualClock } from '../manual-clock.ts';
 import { subscriptionName, testServer, until } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 
-/** A push subscription on a clock that stands, with an endpoint that answers 204 unless it is to hang. */
+/** Creates a push subscription on a manual clock. Its endpoint returns 204 unless `state.hangs` is set. */
 async function pushing(t: TestContext, rule: object) {
   const got: string[] = [];
   const state = { hangs: false };
@@ -39,7 +39,7 @@ async function pushing(t: TestContext, rule: object) {
   return { ...server, clock, faults, got, publish, stats, state };
 }
 
-test('a push that fails is not sent, and comes after its backoff', async (t) => {
+test('a push with a fail fault is not sent, and is retried after its backoff', async (t) => {
   for (const action of [{ type: 'fail', status: 503 }, { type: 'fail' }]) {
     const { publish, got, stats, clock, log } = await pushing(t, { nth: 1, action });
     await publish('a');
@@ -52,7 +52,7 @@ test('a push that fails is not sent, and comes after its backoff', async (t) => 
   }
 });
 
-test('a push whose answer is lost was sent, and is sent again', async (t) => {
+test('a push with a lose-reply fault reaches the endpoint and is sent again', async (t) => {
   const { publish, got, stats, clock } = await pushing(t, { nth: 1, action: { type: 'lose-reply' } });
   await publish('a');
   await until(() => got.length === 1 && stats().backlog === 1);
@@ -62,7 +62,7 @@ test('a push whose answer is lost was sent, and is sent again', async (t) => {
   assert.deepEqual(got, ['a', 'a']);
 });
 
-test('a push that is delayed waits on the clock, is not in flight, and loses its lease when that takes too long', async (t) => {
+test('a delayed push is not in flight while it waits, and is dropped if its ack deadline passes', async (t) => {
   const { publish, got, stats, clock, faults } = await pushing(t, {
     nth: 1,
     action: { type: 'delay', ms: 5_000 },
@@ -86,7 +86,7 @@ test('a push that is delayed waits on the clock, is not in flight, and loses its
   assert.deepEqual(got, ['a', 'b'], 'the one that waited is not sent as well');
 });
 
-test('a push is sent twice, and both are in flight until they are answered', async (t) => {
+test('a duplicate fault sends a push twice, and a push is in flight until it gets a response', async (t) => {
   const { publish, got, stats, state, clock } = await pushing(t, { nth: 1, action: { type: 'duplicate' } });
   await publish('a');
   await until(() => got.length === 2 && stats().pushing === 0);
@@ -100,7 +100,7 @@ test('a push is sent twice, and both are in flight until they are answered', asy
   await until(() => stats().pushing === 0);
 });
 
-test('a second push that hangs ends with the ack deadline', async (t) => {
+test('a hanging duplicate push is aborted at the ack deadline', async (t) => {
   const { publish, got, stats, state, clock } = await pushing(t, { nth: 1, action: { type: 'duplicate' } });
   state.hangs = true;
   await publish('a');

@@ -25,12 +25,12 @@ export type Records = Readonly<{
   clear(): void;
 }>;
 
-/** Some 20 MB. */
+/** This many records take about 20 MB. */
 const MAX_RECORDS = 100_000;
 
 export function createRecords(most = MAX_RECORDS): Records {
   let kept: FaultRecord[] = [];
-  /** Where the oldest is: moving all of them at each addition would cost too much. */
+  /** The index of the oldest record. Shifting the array on every addition would be too slow. */
   let start = 0;
   let sequence = 0;
   return {

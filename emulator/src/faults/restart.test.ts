@@ -8,7 +8,7 @@ import { manualClock } from '../manual-clock.ts';
 import { testServer, texts, until } from '../pubsub/test-server.ts';
 import { createFaults } from './index.ts';
 
-/** The kernel of this machine accepts or refuses at once, whatever else the process does. */
+/** The kernel accepts or refuses a connection immediately, even if the process is busy. */
 const listens = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
@@ -19,7 +19,7 @@ const listens = (port: number): Promise<boolean> =>
     socket.once('connect', answer(true)).once('error', answer(false));
   });
 
-/** A server with a topic and a subscription, a real publisher and a real subscriber of it. */
+/** Starts a server with a topic and a subscription, and connects Google's publisher and subscriber. */
 async function talking(t: TestContext) {
   const faults = createFaults();
   const server = await testServer(t, systemClock(), undefined, faults);
@@ -47,7 +47,7 @@ async function talking(t: TestContext) {
   };
 }
 
-test('a real publisher and subscriber survive a restart that keeps the state', async (t) => {
+test("Google's publisher and subscriber keep working after a restart that keeps the state", async (t) => {
   const { faults, publish, got, errors, server, stop } = await talking(t);
   await faults.restart('pubsub', { state: 'kept', downMs: 0 });
   await publish('after');
@@ -58,7 +58,7 @@ test('a real publisher and subscriber survive a restart that keeps the state', a
   assert.equal(faults.log()[0]?.method, 'restart');
 });
 
-test('they survive one that loses the state as well, once topic and subscription are there again', async (t) => {
+test('after a restart that loses the state, clients work again once the resources are recreated', async (t) => {
   const { faults, publish, got, errors, create, server, stop, open } = await talking(t);
   await faults.restart('pubsub', { state: 'lost', downMs: 0 });
   assert.equal(server.stats().topics, 0);
@@ -77,7 +77,7 @@ test('they survive one that loses the state as well, once topic and subscription
   assert.deepEqual(got, ['before', 'after']);
 });
 
-test('a rule restarts the service in the middle of a publish, which the real client makes again', async (t) => {
+test("Google's client retries a publish that a restart rule interrupts", async (t) => {
   const { faults, publish, got, stop } = await talking(t);
   faults.set({
     rules: [{ service: 'pubsub', method: 'Publish', nth: 2, action: { type: 'restart', state: 'kept' } }],
@@ -88,7 +88,7 @@ test('a rule restarts the service in the middle of a publish, which the real cli
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test('the port is closed for as long as the clock says, and what is kept comes back as it was', async (t) => {
+test("a restart closes the port for downMs on the stack's clock, then restores the kept state", async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, publish, pull, ack, server } = await testServer(t, clock, undefined, faults);
@@ -107,12 +107,12 @@ test('the port is closed for as long as the clock says, and what is kept comes b
   await until(() => server.stats().backlog > 0);
   await ack('work', first!);
   clock.advance(60_000);
-  // A lease may or may not outlive a restart; a message that was acknowledged in vain comes again.
+  // A lease may not survive a restart, so the acknowledged message may also be redelivered.
   assert.match(texts(await pull('work')), /b/);
   assert.equal(await listens(server.port), true);
 });
 
-test('what is saved while it is down is what it comes back with, and what is loaded takes the place of that', async (t) => {
+test('during an outage, save returns the state for the restart and load replaces it', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, server } = await testServer(t, clock, undefined, faults);
@@ -133,7 +133,7 @@ test('what is saved while it is down is what it comes back with, and what is loa
   assert.equal(server.stats().topics, 1);
 });
 
-test('a server that is closed while it is down stays closed', async (t) => {
+test('a server that is closed during an outage does not come back up', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { server } = await testServer(t, clock, undefined, faults);
@@ -147,7 +147,7 @@ test('a server that is closed while it is down stays closed', async (t) => {
   );
 });
 
-test('Firestore restarts: its documents are there or gone, its real client and listener go on', async (t) => {
+test("a Firestore restart keeps or loses the documents, and Google's client and listener recover", async (t) => {
   const faults = createFaults();
   const bed = await testBed(systemClock(), { faults });
   const doc = bed.db.doc('orders/one');
@@ -165,11 +165,11 @@ test('Firestore restarts: its documents are there or gone, its real client and l
   await until(() => seen.includes(2));
   await faults.restart('firestore', { state: 'lost', downMs: 0 });
   assert.equal((await doc.get()).exists, false);
-  // A client that is ended while its listener still tries has an unhandled rejection of its own.
+  // Waits for the listener, because terminating the client while it reconnects causes an unhandled rejection.
   await until(() => seen.at(-1) === undefined);
 });
 
-test('Cloud Tasks restarts: its queues are there or gone, and a task that was kept is dispatched when it is due', async (t) => {
+test('a Cloud Tasks restart keeps or loses the queues, and a kept task is dispatched when due', async (t) => {
   const faults = createFaults();
   const fixture = await startFixture({ faults });
   t.after(fixture.close);

@@ -14,27 +14,31 @@ import type { FaultTarget, Faults } from './faults.ts';
 import type { RestartSpec, Service } from './plan.ts';
 
 /**
- * The state of a server. `capture` takes it as it is at this moment, with iterators for its long lists (large-json.ts):
- * they give the same whenever they are read. `prepare` builds a saved state beside the current one, which it does not change,
- * and throws an error of one line when something in it is not understood. Its result puts the state in place: that does not
- * fail, and does no work for each message, document or task. A result that is dropped leaves no timer behind.
+ * A server's state. `capture` takes a snapshot whose long lists are iterators (large-json.ts), and they yield the same
+ * data whenever they are read.
+ *
+ * `prepare` builds a saved state without changing the current one, and throws a one-line error for invalid input. It
+ * returns a function that installs the state, which cannot fail and does no work per message, document or task.
+ * Discarding that function leaves no timer behind.
  */
 export type State = Readonly<{ capture(): object; prepare(saved: unknown): Steps<() => void> }>;
 
-/** The state as others see it; `detach` takes the server out of reach of faults: one that is down stays down. */
+/**
+ * The server's externally visible state. `detach` stops further restart faults, and a server that is down stays down.
+ */
 export type Restartable = State & Readonly<{ save(): object; load(saved: unknown): void; detach(): void }>;
 
 type Outage = {
-  /** What it comes back with. */
+  /** The state to restore when the outage ends. */
   kept: object;
-  /** Resolves when its connections are gone. */
+  /** Resolves when the server's connections are closed. */
   readonly down: Promise<void>;
   isDown: boolean;
   cancel: Cancel;
   over?: Promise<void>;
 };
 
-/** Lets faults restart the server, which holds nothing yet. */
+/** Registers a server for restart faults. The server must still be empty. */
 export function restartable(
   faults: Faults | undefined,
   service: Service,
@@ -57,7 +61,7 @@ export function restartable(
     await server.up();
   }
 
-  /** However often it is asked for, it ends once: at once, unless the service is still going down. */
+  /** Ends the outage exactly once. If the service is still going down, it waits for that first. */
   function end(ending: Outage): Promise<void> {
     ending.cancel();
     ending.over ??= ending.isDown ? comeUp(ending) : ending.down.then(() => comeUp(ending));
@@ -71,7 +75,7 @@ export function restartable(
       const kept = fate === 'kept' ? save() : empty;
       const begun: Outage = { kept, down: server.down(), isDown: false, cancel: () => {} };
       outage = begun;
-      // At once, so that nothing falls due in between.
+      // Clears the state immediately, so that no work becomes due during the outage.
       load(empty);
       if (downMs === 0) return end(begun);
       begun.cancel = clock.after(downMs, () => {
@@ -80,7 +84,7 @@ export function restartable(
       await begun.down;
       begun.isDown = true;
     },
-    // It may also have found its port taken.
+    // Without an outage, the server may still be down because its port was in use.
     up: () => (outage === undefined ? server.up() : end(outage)),
   };
   const detach = faults.attach(service, target);

@@ -25,7 +25,7 @@ type UnaryHandler = (call: UnaryCall, callback: sendUnaryData<unknown>) => void;
 type Stream = ServerWritableStream<unknown, unknown>;
 type Duplex = ServerDuplexStream<unknown, unknown>;
 
-/** Why a service does not do this to a call, if so. */
+/** Returns a reason if the real service never has this fault on such a call. */
 export type SkipCall = (action: Action, resource: string) => string | undefined;
 
 type Site = Readonly<{
@@ -51,7 +51,7 @@ export function rpcFaults(faults: Faults, service: Service, skip?: SkipCall): In
   };
 }
 
-/** Calls `proceed` with the fault of a request: at once, unless an attached caller wants to see the call first. */
+/** Calls `proceed` with the request's fault. This is synchronous unless an attached caller has an `onCall` hook. */
 function whenDecided(
   { faults, service, name, method, decide }: Site,
   request: unknown,
@@ -117,7 +117,7 @@ function answerUnary(
     case 'drop-ack':
       return callback(null, {});
     case 'duplicate':
-      // As by a client that had no answer to the first: it hears of the second.
+      // Simulates a client retry after a lost response, so the client receives the second result.
       return handler(call, () => handler(call, callback));
     case 'restart':
       breakOff();
@@ -137,7 +137,7 @@ function serverStream(site: Site, plain: UntypedHandleCall): UntypedHandleCall {
     });
 }
 
-/** What a stream is about stands in its first request, which is handed on when it is decided. */
+/** The stream's resource is named in its first request, which reaches the handler after the fault is decided. */
 function duplex(site: Site, plain: UntypedHandleCall): UntypedHandleCall {
   const { faults, service, name, decide } = site;
   const handler = plain as (call: Duplex) => void;

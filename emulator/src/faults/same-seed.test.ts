@@ -31,7 +31,7 @@ const planOf = (seed: number): object => ({
   ],
 });
 
-/** Calls of several clients at once, each on a connection of its own: which comes first is up to the machine. */
+/** Publishes from several clients at once, each on its own connection, so the call order is nondeterministic. */
 async function talk(address: string, run: number): Promise<void> {
   const { publisher } = pubsubServiceDefinitions();
   const { path, requestSerialize, responseDeserialize } = publisher['Publish']!;
@@ -55,7 +55,7 @@ async function talk(address: string, run: number): Promise<void> {
   for (const client of clients) client.close();
 }
 
-/** What was decided, resource by resource: between resources there is no order. */
+/** Returns the injected faults sorted by resource, because their order across resources is nondeterministic. */
 const decisions = (faults: Faults): readonly string[] =>
   faults
     .log()
@@ -64,7 +64,7 @@ const decisions = (faults: Faults): readonly string[] =>
     )
     .toSorted();
 
-/** A server of its own, with the topics and a subscription of each. */
+/** Runs `made` against a new server with the topics, their subscriptions and the plan. Returns the injected faults. */
 async function decided(plan: object, made: (address: string) => Promise<void>): Promise<readonly string[]> {
   const faults = createFaults();
   const server = await startPubsub({ clock: systemClock(), faults });
@@ -92,8 +92,8 @@ async function decided(plan: object, made: (address: string) => Promise<void>): 
 }
 
 /**
- * A process with Google's client: for each address that it is sent it publishes to every topic, in an order of its own,
- * and pulls when the test says that every process has published. Both as often as the client tries again.
+ * A child process that uses Google's client. On request, it publishes to every topic in its own order, or pulls after
+ * all processes have published. The client retries failed calls.
  */
 const PROCESS = `
   import { PubSub, v1 } from '@google-cloud/pubsub';
@@ -149,7 +149,7 @@ async function instruct(process: ChildProcess, message: object): Promise<void> {
   assert.equal(answer, 'done');
 }
 
-test('the same seed decides the same, over ten runs of several clients at once', async () => {
+test('the same seed injects the same faults in ten runs with concurrent clients', async () => {
   const run = (seed: number, n: number) => decided(planOf(seed), (address) => talk(address, n));
   const first = await run(7, 0);
   assert.ok(first.length > 20 && first.length < CLIENTS * CALLS);
@@ -157,7 +157,7 @@ test('the same seed decides the same, over ten runs of several clients at once',
   assert.notDeepEqual(await run(8, 0), first, 'another seed decides otherwise');
 });
 
-test('and over ten runs of two processes with Google’s client, which tries again by itself', async (t) => {
+test('the same seed injects the same faults in ten runs of two processes with Google’s retrying client', async (t) => {
   const processes = await Promise.all([start(t), start(t)]);
   const run = (seed: number, n: number) =>
     decided(planOf(seed), async (address) => {

@@ -6,12 +6,12 @@ type Written = (error?: Error | null) => void;
 
 /** Ends the call with the error. */
 export function failStream(call: Stream, error: Error): void {
-  // With headers first a client takes it as an answer; without, as a connection that broke.
+  // Headers are sent first, because otherwise the client treats the error as a broken connection.
   call.sendMetadata(new Metadata());
   call.emit('error', error);
 }
 
-/** Nothing of what the handler sends arrives; when it ends the call, whichever way, the error does. */
+/** Discards all of the handler's responses, and ends the call with `error` when the handler ends it. */
 export function loseEnd(call: Stream, error: Error): void {
   const end = call.end.bind(call) as Stream['end'];
   call.write = () => true;
@@ -22,7 +22,7 @@ export function loseEnd(call: Stream, error: Error): void {
   }) as Stream['end'];
 }
 
-/** Calls `act` once when so many answers have been handed to the connection; later ones do not arrive. */
+/** Calls `act` once after `answers` responses have been written. Later responses are discarded. */
 export function cutAfter(call: Stream, answers: number, act: () => void): void {
   const write = call.write.bind(call) as (answer: unknown, written: Written) => boolean;
   let sent = 0;
@@ -30,7 +30,7 @@ export function cutAfter(call: Stream, answers: number, act: () => void): void {
     if (sent >= answers) return true;
     sent += 1;
     const isLast = sent === answers;
-    // The socket may have the bytes still in its hands: a turn of the loop lets it give them away.
+    // Waits one event loop turn, so that the socket can flush the last response.
     return write(answer, () => {
       if (isLast) setImmediate(act);
     });
@@ -38,8 +38,8 @@ export function cutAfter(call: Stream, answers: number, act: () => void): void {
 }
 
 /**
- * Waits for the first request of a stream. `goOn` starts the handler and gives it that request, as if it had just come;
- * until then nothing more is read.
+ * Waits for a stream's first request and pauses the stream. `goOn` starts the handler, replays that request and resumes
+ * reading.
  */
 export function onFirstRequest(
   call: ServerDuplexStream<unknown, unknown>,

@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { startFixture, until } from '../cloud-tasks/fixture.ts';
 import { createFaults } from './index.ts';
 
-/** A queue with one attempt per second, and rules of Cloud Tasks. */
+/** Creates a queue with a one-second backoff, and sets the Cloud Tasks fault rules. */
 async function faulty(t: TestContext, ...rules: readonly object[]) {
   const faults = createFaults();
   const fixture = await startFixture({ faults });
@@ -30,7 +30,7 @@ async function faulty(t: TestContext, ...rules: readonly object[]) {
   return { ...fixture, faults, create, urls, rest, stats: fixture.tasks.stats };
 }
 
-test('fails a call; another goes through', async (t) => {
+test('a fail fault rejects only the selected CreateTask call', async (t) => {
   const { create, stats, faults, queue } = await faulty(t, {
     method: 'CreateTask',
     nth: 1,
@@ -45,7 +45,7 @@ test('fails a call; another goes through', async (t) => {
   );
 });
 
-test('counts calls about a task with its queue', async (t) => {
+test("calls on different tasks share their queue's call count", async (t) => {
   const { client, queue, faults } = await faulty(t, {
     method: 'GetTask',
     nth: 2,
@@ -56,7 +56,7 @@ test('counts calls about a task with its queue', async (t) => {
   assert.equal(faults.log()[0]?.resource, queue);
 });
 
-test('loses the reply of a named task, whose second creation then finds it', async (t) => {
+test('after a lost CreateTask reply, repeating the call returns ALREADY_EXISTS', async (t) => {
   const { create, urls } = await faulty(t, { method: 'CreateTask', nth: 1, action: { type: 'lose-reply' } });
   await assert.rejects(create('a'), { code: 14 });
   await assert.rejects(create('a'), { code: 6 });
@@ -67,7 +67,7 @@ for (const [when, code] of [
   ['before', undefined],
   ['after', 6],
 ] as const) {
-  test(`cuts the connection ${when} a task is created`, async (t) => {
+  test(`a cut fault drops the connection ${when} a task is created`, async (t) => {
     const { create } = await faulty(t, { method: 'CreateTask', nth: 1, action: { type: 'cut', when } });
     await assert.rejects(create('a'), { code: 14 });
     const again = create('a').then(
@@ -78,14 +78,14 @@ for (const [when, code] of [
   });
 }
 
-test('delays a call in real time', async (t) => {
+test('a delay fault slows CreateTask in real time', async (t) => {
   const { create } = await faulty(t, { method: 'CreateTask', action: { type: 'delay', ms: 60 } });
   const start = performance.now();
   await create('a');
   assert.ok(performance.now() - start >= 55);
 });
 
-test('reaches the REST form as well, with the counts of both in one', async (t) => {
+test('faults also apply to REST calls, which share their call counts with gRPC', async (t) => {
   const { rest, queue, create } = await faulty(
     t,
     { method: 'CreateTask', nth: 2, action: { type: 'fail', code: 'RESOURCE_EXHAUSTED' } },
@@ -105,7 +105,7 @@ test('reaches the REST form as well, with the counts of both in one', async (t) 
   assert.ok(performance.now() - start >= 35);
 });
 
-test('a dispatch that fails is not sent, and is tried again after its backoff', async (t) => {
+test('a dispatch with a fail fault is not sent, and is retried after its backoff', async (t) => {
   for (const action of [{ type: 'fail', status: 500 }, { type: 'fail' }]) {
     const { create, urls, clock, lines, stats } = await faulty(t, { method: 'dispatch', nth: 1, action });
     await create('a');
@@ -118,7 +118,7 @@ test('a dispatch that fails is not sent, and is tried again after its backoff', 
   }
 });
 
-test('a dispatch whose answer is lost was sent, and is sent again', async (t) => {
+test('a dispatch with a lose-reply fault reaches the target and is sent again', async (t) => {
   const { create, urls, clock, stats, target } = await faulty(t, {
     method: 'dispatch',
     nth: 1,
@@ -135,7 +135,7 @@ test('a dispatch whose answer is lost was sent, and is sent again', async (t) =>
   );
 });
 
-test('a dispatch that is delayed waits on the clock, and is not in flight meanwhile', async (t) => {
+test("a delayed dispatch waits on the stack's clock and does not count as in flight", async (t) => {
   const { create, urls, clock, stats } = await faulty(t, {
     method: 'dispatch',
     action: { type: 'delay', ms: 9_000 },
@@ -149,7 +149,7 @@ test('a dispatch that is delayed waits on the clock, and is not in flight meanwh
   await until(() => stats().succeeded === 1, 'it succeeded');
 });
 
-test('a task is dispatched twice, and is done once', async (t) => {
+test('a duplicate fault sends a task twice but counts one attempt', async (t) => {
   const { create, urls, stats, target } = await faulty(t, {
     method: 'dispatch',
     nth: 1,
@@ -164,7 +164,7 @@ test('a task is dispatched twice, and is done once', async (t) => {
   );
 });
 
-test('a delayed and a duplicated dispatch end with the server', async (t) => {
+test('closing the server cancels delayed and duplicated dispatches', async (t) => {
   const { create, clock, tasks, urls, target } = await faulty(
     t,
     { method: 'dispatch', nth: 1, action: { type: 'delay', ms: 5_000 } },

@@ -1,12 +1,12 @@
 /**
- * Transactions whose client is gone. The service frees their locks after its idle limit of 60 s; on a laptop, where
- * processes are killed on purpose, everything that they touched would be blocked for that long. Here they end a
- * second after the connection that used them last: a live client goes on with them on another one before.
+ * Rolls back transactions whose client has disconnected. The real service frees their locks after 60 s of idleness,
+ * which is too long when processes are killed on purpose during development. Here they end one second after their last
+ * connection closes, which gives a live client time to continue on another connection.
  */
 import type { Cancel, Clock } from '../clock.ts';
 
 export type Abandoned = Readonly<{
-  /** Follows one call: which transaction it uses, begins or ends, and on which connection. */
+  /** Tracks which transaction a call uses, begins or ends, and on which connection. */
   during<Answer>(call: SeenCall, run: () => Promise<Answer>): Promise<Answer>;
   disconnected(peer: string): void;
   close(): void;
@@ -19,7 +19,7 @@ const ENDING = /\/(Commit|Rollback)$/;
 
 type Use = Readonly<{ peer: string; database: string; transaction: Uint8Array }>;
 
-/** `rollback` ends a transaction; it may throw for one that is not open any more. */
+/** `rollback` ends a transaction, and may throw if the transaction has already ended. */
 export function abandoned(
   clock: Clock,
   rollback: (database: string, transaction: Uint8Array) => void,
@@ -38,7 +38,7 @@ export function abandoned(
     try {
       rollback(database, transaction);
     } catch {
-      // It had ended by itself.
+      // The transaction had already ended.
     }
   }
 
@@ -59,7 +59,7 @@ export function abandoned(
       if (left.length === 0) return;
       const cancel = clock.after(GRACE_MS, () => {
         timers.delete(cancel);
-        // Used again since, on another connection: then it is another use.
+        // A transaction that was used again on another connection has a new entry and is kept.
         for (const [key, use] of left) if (uses.get(key) === use) end(key, use);
       });
       timers.add(cancel);
@@ -80,7 +80,7 @@ function transactionIn(message: unknown): Uint8Array | undefined {
   return transaction instanceof Uint8Array && transaction.length > 0 ? transaction : undefined;
 }
 
-/** Requests name their database, or a resource in it. */
+/** Returns the database that a request names, directly or through a resource in it. */
 function databaseIn(request: unknown): string | undefined {
   if (typeof request !== 'object' || request === null) return undefined;
   const named = ['database', 'parent', 'name'].map((field) => Reflect.get(request, field) as unknown);

@@ -31,7 +31,7 @@ describe('aggregation queries', () => {
   const rows = (): Query => db.collection('rows');
   const data = async (query: Query, fields: Record<string, AggregateField<number | null>>) =>
     (await query.aggregate(fields).get()).data();
-  /** The values as they are on the wire. */
+  /** Runs an aggregation over gRPC and returns the raw values. */
   async function wire(aggregations: readonly object[], query: object = {}, more: object = {}) {
     const structuredQuery = { from: [{ collectionId: 'rows' }], ...query };
     const structuredAggregationQuery = { structuredQuery, aggregations };
@@ -48,7 +48,7 @@ describe('aggregation queries', () => {
       ]),
     );
 
-  test('count whatever the query finds: filters, OR, limits, offsets, cursors, groups', async () => {
+  test('count respects filters, OR, limits, offsets, cursors and collection groups', async () => {
     const count = async (query: Query) => (await query.count().get()).data().count;
     assert.equal(await count(rows()), 5);
     assert.equal(await count(rows().where('n', '>', 1)), 2);
@@ -64,7 +64,7 @@ describe('aggregation queries', () => {
     assert.equal(await count(db.collection('none')), 0);
   });
 
-  test('sum and average numbers only, also in nested fields, over what a limit leaves', async () => {
+  test('sum and average use only numeric values, including nested fields, after the limit', async () => {
     const fields = { sum: AggregateField.sum('n'), average: AggregateField.average('n') };
     assert.deepEqual(await data(rows(), fields), { sum: 6, average: 2 });
     assert.deepEqual(await data(rows().orderBy('n', 'desc').where('n', '<', 9).limit(2), fields), {
@@ -76,16 +76,16 @@ describe('aggregation queries', () => {
     assert.deepEqual(await data(rows().where('tag', '==', 'none'), fields), { sum: 0, average: null });
   });
 
-  test('take in only the documents that have every aggregated field', async () => {
+  test('only documents that have every aggregated field are included', async () => {
     const fields = { count: AggregateField.count(), sum: AggregateField.sum('n') };
     assert.deepEqual(await data(rows(), fields), { count: 4, sum: 6 });
     const both = { ...fields, net: AggregateField.sum('price.net') };
     assert.deepEqual(await data(rows(), both), { count: 3, sum: 3, net: 3.5 });
-    // In the order of the field: null, then 1.5.
+    // The limit follows the field's order, which selects null and 1.5.
     assert.deepEqual(await data(rows().limit(2), { sum: AggregateField.sum('price.net') }), { sum: 1.5 });
   });
 
-  test('answer the documented types: integer, double on overflow or mixture, NaN, null for the average of nothing', async () => {
+  test('sum and average return the documented types for overflow, mixed, NaN and empty input', async () => {
     const big = db.collection('big');
     await big
       .doc('a')
@@ -117,7 +117,7 @@ describe('aggregation queries', () => {
     });
   });
 
-  test('count up to a bound, and name what has no alias', async () => {
+  test('count respects upTo, and aggregations without an alias get generated names', async () => {
     const counts = [
       { count: { upTo: { value: 2 } }, alias: 'two' },
       { count: { upTo: { value: 3 } } },
@@ -132,7 +132,7 @@ describe('aggregation queries', () => {
     });
   });
 
-  test('refuse what is not allowed, by name', async () => {
+  test('an invalid aggregation is rejected with a message that names the problem', async () => {
     const refused: [readonly object[], RegExp][] = [
       [[], /Aggregations can not be empty/],
       [Array.from({ length: 6 }, () => ({ count: {} })), /1 to 5 aggregations/],
@@ -154,7 +154,7 @@ describe('aggregation queries', () => {
     }
   });
 
-  test('sum and average doubles as if they had been added exactly, in whatever order they come', async () => {
+  test('sum and average of doubles are exact and independent of document order', async () => {
     const prices = [4.8, 5.9, 6, 7.1, 8.2];
     for (const [name, order] of Object.entries({ up: prices, down: prices.toReversed() })) {
       for (const [n, price] of order.entries()) await db.doc(`prices-${name}/${n}`).set({ price });
@@ -166,7 +166,7 @@ describe('aggregation queries', () => {
     }
   });
 
-  test('hold a sum still in a transaction: what would change it waits for the commit', async () => {
+  test('an aggregation in a transaction blocks conflicting writes until the commit', async () => {
     const order: string[] = [];
     const stock = db.collection('stock');
     await stock.doc('a').set({ n: 1 });
@@ -188,7 +188,7 @@ describe('aggregation queries', () => {
     assert.deepEqual(order, ['commit', 'write']);
   });
 
-  test('begin a transaction in the first answer, and read at a read time', async () => {
+  test('an aggregation can begin a transaction or read at a given read time', async () => {
     const began = await wire([{ count: {} }], {}, { newTransaction: { readWrite: {} } });
     const transaction = began.answer['transaction'] as Buffer;
     assert.ok(transaction.length > 0);

@@ -1,7 +1,6 @@
 /**
- * The aggregations over the documents of a query: read from the wire and computed. With sum or avg in it, a query
- * takes in only the documents that have every field that is aggregated
- * (https://firebase.google.com/docs/firestore/query-data/aggregation-queries).
+ * Parses and computes aggregations over a query's documents. With sum or avg, the query includes only documents that
+ * have every aggregated field (https://firebase.google.com/docs/firestore/query-data/aggregation-queries).
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type Doc, fieldOf } from './doc.ts';
@@ -23,16 +22,16 @@ export type WireAggregation = Readonly<{
 
 export type Aggregation = Readonly<{
   alias: string;
-  /** The field that it aggregates: none for a count. */
+  /** The aggregated field, or undefined for a count. */
   field: FieldPath | undefined;
   of(docs: readonly Doc[]): Value;
 }>;
 
-/** Aggregations in one query (google.firestore.v1.StructuredAggregationQuery.aggregations). */
+/** The maximum number of aggregations per query (google.firestore.v1.StructuredAggregationQuery.aggregations). */
 const MAX_AGGREGATIONS = 5;
 const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 
-/** Throws INVALID_ARGUMENT for what is not known or not allowed. */
+/** Throws INVALID_ARGUMENT for an unknown or invalid aggregation. */
 export function parseAggregations(wire: readonly WireAggregation[]): readonly Aggregation[] {
   if (wire.length === 0) throw invalidArgument('Aggregations can not be empty.');
   if (wire.length > MAX_AGGREGATIONS) {
@@ -54,7 +53,7 @@ export function parseAggregations(wire: readonly WireAggregation[]): readonly Ag
 export const aggregate = (aggregations: readonly Aggregation[], docs: readonly Doc[]): Fields =>
   fieldsOf(aggregations.map(({ alias, of }) => [alias, of(docs)]));
 
-/** The query, of the documents that have every field that is aggregated. */
+/** Restricts the query to documents that have every aggregated field. */
 export function withAggregated(query: Query, aggregations: readonly Aggregation[]): Query {
   const fields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
   if (fields.length === 0) return query;
@@ -73,8 +72,8 @@ export function withAggregated(query: Query, aggregations: readonly Aggregation[
 }
 
 /**
- * The query in the order of the index that the service reads for it, which has the aggregated fields before the name: a
- * limit and an offset count in that order. For a query that does not order by name itself.
+ * Orders the query like the real service's index, which has the aggregated fields before the name. A limit and an
+ * offset apply in that order. Use it only for a query that does not order by name explicitly.
  */
 export function inIndexOrder(query: Query, aggregated: readonly FieldPath[]): Query {
   const { orders, start, end, limit, offset } = query;
@@ -130,7 +129,10 @@ const numbersIn = (docs: readonly Doc[], path: FieldPath): readonly Value[] =>
     return value?.valueType === 'integerValue' || value?.valueType === 'doubleValue' ? [value] : [];
   });
 
-/** Integers and doubles are added exactly, so that the order of the documents does not show in the result. */
+/**
+ * Sums the integers exactly and collects the doubles for an exact sum, so that document order does not affect the
+ * result.
+ */
 function total(values: readonly Value[]): Readonly<{ integers: bigint; doubles: readonly number[] }> {
   let integers = 0n;
   const doubles: number[] = [];
@@ -141,7 +143,7 @@ function total(values: readonly Value[]): Readonly<{ integers: bigint; doubles: 
   return { integers, doubles };
 }
 
-/** An integer where every number is one and the sum fits in 64 bits. */
+/** Returns an integer if all values are integers and the sum fits in 64 bits, otherwise a double. */
 function sum(values: readonly Value[]): Value {
   const { integers, doubles } = total(values);
   if (doubles.length > 0) return double(exactSum([...doubles, ...doublesOf(integers)]));

@@ -1,4 +1,4 @@
-/** What no page of the documentation says, and Google's system tests or its emulator show. */
+/** Tests behavior that is undocumented but visible in Google's system tests or emulator. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { AggregateField, Timestamp } from '@google-cloud/firestore';
@@ -15,14 +15,14 @@ before(async () => {
 });
 after(() => bed.close());
 
-test('the limit of a sum counts in the order of its field, unless the query orders by name', async () => {
+test("a sum's limit applies in the order of the summed field, unless the query orders by name", async () => {
   const first = bed.db.collection('c').limit(1);
   const sum = { n: AggregateField.sum('n') };
   assert.deepEqual((await first.aggregate(sum).get()).data(), { n: 1 });
   assert.deepEqual((await first.orderBy('__name__').aggregate(sum).get()).data(), { n: 9 });
 });
 
-test('a collection is not listed at a time before its first document', async () => {
+test('ListCollectionIds omits a collection at a read time before its first document', async () => {
   const { writeTime } = await bed.db.doc('p/x/early/a').set({});
   await bed.db.doc('p/x/late/a').set({});
   const readTime = { seconds: writeTime.seconds, nanos: writeTime.nanoseconds };
@@ -30,7 +30,7 @@ test('a collection is not listed at a time before its first document', async () 
   assert.deepEqual(listed?.['collectionIds'], ['early']);
 });
 
-test('missing documents are answered last', async () => {
+test('BatchGetDocuments returns missing documents after found documents', async () => {
   const answers = await bed.call('BatchGetDocuments', {
     database,
     documents: [`${parent}/c/no`, `${parent}/c/a`],
@@ -41,18 +41,18 @@ test('missing documents are answered last', async () => {
   );
 });
 
-test('a precondition an hour ahead is INVALID_ARGUMENT', async () => {
+test('a lastUpdateTime precondition an hour in the future is INVALID_ARGUMENT', async () => {
   const lastUpdateTime = Timestamp.fromMillis(Date.now() + 3_600_000);
   await assert.rejects(bed.db.doc('c/a').delete({ lastUpdateTime }), { code: 3 });
 });
 
-test('one write may not transform a field and a field within it', async () => {
+test('a write cannot transform both a field and one of its subfields', async () => {
   const updateTransforms = ['x.k', 'x'].map((fieldPath) => ({ fieldPath, increment: { integerValue: 1 } }));
   const writes = [{ update: { name: `${parent}/d/a` }, updateTransforms }];
   await assert.rejects(bed.call('Commit', { database, writes }), { code: 3 });
 });
 
-test('a comparison with null finds nothing', async () => {
+test('a field filter that compares with null matches no document', async () => {
   for (const op of ['EQUAL', 'NOT_EQUAL', 'LESS_THAN_OR_EQUAL']) {
     const where = { fieldFilter: { field: { fieldPath: 'none' }, op, value: { nullValue: 'NULL_VALUE' } } };
     const [first] = await bed.call('RunQuery', {
@@ -63,12 +63,12 @@ test('a comparison with null finds nothing', async () => {
   }
 });
 
-test('NaN in the list of not-in excludes nothing', async () => {
+test('NaN in a not-in list does not exclude documents whose value is NaN', async () => {
   await bed.db.doc('e/a').set({ n: Number.NaN });
   assert.equal((await bed.db.collection('e').where('n', 'not-in', [Number.NaN]).get()).size, 1);
 });
 
-test('explain says what was scanned and what is billed', async () => {
+test('explain reports the scanned and billable counts of a count query', async () => {
   const { metrics } = await bed.db.collection('c').count().explain({ analyze: true });
   assert.deepEqual(metrics.executionStats?.debugStats, {
     documents_scanned: '0',

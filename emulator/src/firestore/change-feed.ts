@@ -1,38 +1,38 @@
 /**
- * Notifies listeners of what has been committed. A commit only notes what it changed; the feed looks up the listeners
- * afterwards, and notifies them in turns, so that any number of listeners leaves a commit as fast as it is without. A
- * listener that is notified late is notified once: changes add up, and it reads what is committed when it looks.
+ * Notifies listeners of commits. A commit only records its changes, and listeners are notified later in batches, so
+ * their number does not slow a commit. Changes accumulate, so a late listener is notified once and then reads the
+ * latest committed state.
  */
 import type { Change, Doc } from './doc.ts';
 import type { DocumentName } from './names.ts';
 import type { Scope } from './query.ts';
 import { collectionOf, isOneCollection, isPathInScope } from './query-run.ts';
 
-/** A document, and how it was before the first change that no listener was notified of yet. */
+/** A changed document, with its version before the first change that has not been reported yet. */
 export type Touched = Readonly<{ name: DocumentName; before: Doc | undefined }>;
 
 export type Interest = Readonly<{ documents: ReadonlySet<string> } | { scope: Scope }>;
 
 export type Watched = Readonly<{
-  /** What changed since this was last asked, by full name; undefined: everything may have. */
+  /** Returns and clears the accumulated changes, keyed by full name. Undefined means that anything may have changed. */
   take(): ReadonlyMap<string, Touched> | undefined;
-  /** Whether there is something to take. */
+  /** Returns whether there are changes to take. */
   isTouched(): boolean;
   end(): void;
 }>;
 
 export type ChangeFeed = Readonly<{
   changed(changes: readonly Change[]): void;
-  /** Everything is gone. */
+  /** Reports that all documents were removed. */
   cleared(): void;
-  /** `notify` is called some time after something of the interest changed: once for all that share it. */
+  /** Calls `notify` asynchronously after a matching change. Watchers that share a `notify` function cause one call. */
   watch(interest: Interest, notify: () => void): Watched;
-  /** Hands out what is noted: then `isTouched` is true to what is committed now. */
+  /** Distributes the pending changes to the watchers, so that `isTouched` reflects every commit so far. */
   settle(): void;
   watched(): number;
 }>;
 
-/** How many are notified before anything else has its turn. */
+/** The maximum number of notifications per event loop turn. */
 const NOTIFIED_IN_A_TURN = 32;
 
 type Entry = {
@@ -45,7 +45,7 @@ type Entry = {
 export function changeFeed(): ChangeFeed {
   const entries = new Set<Entry>();
   const byKey = new Map<string, Set<Entry>>();
-  /** Those over more than one collection: each is asked. */
+  /** Watchers of more than one collection. Each is checked against every change. */
   const scattered = new Set<Entry>();
   let noted = new Map<string, Touched>();
   const due = new Set<() => void>();
@@ -132,7 +132,10 @@ export function changeFeed(): ChangeFeed {
   };
 }
 
-/** Full names begin with `projects/` and have `/documents/` in them; paths of collections have an odd number of parts. */
+/**
+ * Document names and collection paths cannot collide as keys: a full name starts with `projects/` and contains
+ * `/documents/`, and a collection path has an odd number of segments.
+ */
 function keysOf(interest: Interest): readonly string[] {
   if ('documents' in interest) return [...interest.documents];
   return isOneCollection(interest.scope) ? [collectionOf(interest.scope)] : [];

@@ -1,6 +1,4 @@
-/**
- * The writing methods: Commit (all or nothing), BatchWrite (each write by itself), BeginTransaction, Rollback.
- */
+/** Implements Commit (atomic), BatchWrite (independent writes), BeginTransaction and Rollback. */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
 import type { Committed, Database } from './database.ts';
@@ -17,10 +15,10 @@ import type { WireWrite } from './writes.ts';
 
 type DatabaseNamed = (name: string) => Database;
 
-/** Bytes of one request that writes (https://firebase.google.com/docs/firestore/quotas, 10 MiB). */
+/** The maximum size of a write request (https://firebase.google.com/docs/firestore/quotas, 10 MiB). */
 const MAX_REQUEST_BYTES = 10 * 1024 * 1024;
 
-/** Throws INVALID_ARGUMENT for a request of more bytes than the service takes. */
+/** Throws INVALID_ARGUMENT if a request exceeds the real service's size limit. */
 export function checkRequestSize(bytes: number): void {
   if (bytes > MAX_REQUEST_BYTES) {
     throw invalidArgument(

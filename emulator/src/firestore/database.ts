@@ -1,7 +1,7 @@
 /**
- * One database: reads, commits and transactions over its documents, isolated as if one ran after the other.
- * Reads outside transactions see what is committed and never wait; read-only transactions read a snapshot;
- * read-write transactions lock what they read, and every commit waits for the locks of others.
+ * One database, with serializable reads, commits and transactions. Reads outside a transaction see committed data and
+ * never wait. Read-only transactions read a snapshot. Read-write transactions lock the data that they read, and every
+ * commit waits for conflicting locks.
  */
 import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
@@ -38,17 +38,17 @@ export type DatabaseStats = Readonly<{
   openTransactions: number;
   heldLocks: number;
   waitingRequests: number;
-  /** Replaced documents that open read-only transactions may still read. */
+  /** The number of old document versions that are kept for open read-only transactions. */
   replacedDocuments: number;
 }>;
 
 export type Database = Readonly<{
   read<T>(selector: Selector, reading: Reading<T>, signal?: AbortSignal): Promise<ReadResult<T>>;
-  /** Builds the indexes of a query while other calls go on; undefined where they are complete already. */
+  /** Builds a query's indexes without blocking other calls. Returns undefined if they are already complete. */
   buildIndexes(query: Query): Promise<unknown> | undefined;
-  /** How many indexes calls wait for. */
+  /** Returns the number of index builds in progress. */
   building(): number;
-  /** Applies all the writes or none. Ends the transaction, whatever comes of it. */
+  /** Applies the writes atomically. The transaction ends even if the commit fails. */
   commit(
     writes: readonly WireWrite[],
     transaction: Uint8Array | undefined,
@@ -56,26 +56,26 @@ export type Database = Readonly<{
   ): Promise<Committed>;
   begin(options: TransactionOptions): Buffer;
   rollback(transaction: Uint8Array): void;
-  /** What is committed now, for as long as nothing is awaited. */
+  /** Returns the committed state, which is valid only until the next `await`. */
   current(): Readonly<{ view: View; readTime: Microseconds }>;
-  /** The same without a read time: for a look that no later commit has to be behind. */
+  /** The committed state without a read time, for inspections that later commits need not be ordered after. */
   committed: View & Pick<Documents, 'all' | 'countIn'>;
   feed: ChangeFeed;
   stats(): DatabaseStats;
   /** Removes every document and ends every transaction. */
   clear(): void;
-  /** The same; what waits for a lock fails with the error. */
+  /** Like `clear`, but requests that wait for a lock fail with `error`. */
   end(error: Error): void;
   /**
-   * Fills a database that is not in use yet with saved documents. The result puts it into use: commits get times later than
-   * `after`, and there is no reading at times before that moment.
+   * Loads saved documents into an unused database. The returned function activates it: later commits get times after
+   * `after`, and reads at earlier times are rejected.
    */
   restore(docs: readonly Doc[]): Steps<(after: Microseconds) => void>;
-  /** The latest time that was given out. */
+  /** Returns the latest timestamp that was issued. */
   latest(): Microseconds;
 }>;
 
-/** Steps of an index's build that a query takes at once, enough for a collection of some hundred documents. */
+/** The number of index build steps that a query runs synchronously, enough for a few hundred documents. */
 const BUILT_AT_ONCE = 1_000;
 
 export function database(name: string, clock: Clock, options: DatabaseOptions = {}): Database {
@@ -87,7 +87,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   const locks = lockTable<QueryRange, Change>(clock, { overlap, alters });
   const open = transactions(clock, locks, store, time, past);
   const feed = changeFeed();
-  /** Queries that wait for the same index share one build, and so one slice of each turn. */
+  /** Queries that need the same index share one build, and therefore one time slice per event loop turn. */
   const builds = new Map<Index, Promise<void>>();
   let clears = 0;
 
@@ -95,7 +95,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     const clearsBefore = clears;
     while (!index.build(1)) {
       yield;
-      // The index has gone with its documents.
+      // The database was cleared, which discarded the index.
       if (clears !== clearsBefore) return;
     }
   }
@@ -188,7 +188,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
           try {
             return { ...(await readIn(transaction, reading, signal)), began: transaction.id };
           } catch (error) {
-            // Its client never learned the identifier.
+            // The client never received the transaction's ID, so it cannot end the transaction itself.
             open.end(transaction);
             throw error;
           }

@@ -1,4 +1,4 @@
-/** A stored document, one version of it: immutable. */
+/** One immutable version of a stored document. */
 import { type FieldPath, getField, isName } from './field-path.ts';
 import type { DocumentName } from './names.ts';
 import type { Microseconds } from './time.ts';
@@ -13,7 +13,7 @@ export type Doc = Readonly<{
 
 export type Change = Readonly<{ name: DocumentName; before: Doc | undefined; after: Doc | undefined }>;
 
-/** The value of a field, or of `__name__`, which is a reference. */
+/** Returns a field's value. For `__name__`, it returns a reference to the document. */
 export function fieldOf(doc: Doc, path: FieldPath): Value | undefined {
   if (!isName(path)) return getField(doc.fields, path);
   return { valueType: 'referenceValue', referenceValue: doc.name.full };

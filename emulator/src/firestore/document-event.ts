@@ -1,10 +1,10 @@
 /**
- * What Eventarc sends for a document that was created: a CloudEvent in binary mode
- * (https://cloud.google.com/eventarc/docs/event-format), whose body is a `DocumentEventData` in protobuf
+ * Builds the event that Eventarc sends for a created document: a CloudEvent in binary mode
+ * (https://cloud.google.com/eventarc/docs/event-format) with a protobuf `DocumentEventData` body
  * (https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto).
  *
- * The `Document` of an event has the fields, numbers and types of google.firestore.v1.Document, so it is written by that
- * message's own serializer. Pure, but for the ID that the caller gives.
+ * The event's `Document` has the same wire format as google.firestore.v1.Document, so that message's serializer is
+ * reused. The functions are pure, and the caller supplies the event ID.
  */
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
@@ -17,10 +17,10 @@ const CREATED = 'google.cloud.firestore.document.v1.created';
 
 const SCHEMA =
   'https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto';
-/** Of the database; Eventarc names it, and nothing here has one. */
+/** Eventarc reports the database's location. Local databases have none, so a fixed value is used. */
 const LOCATION = 'us-central1';
 
-/** `value`, field 1 of DocumentEventData, is a message: its length and its bytes follow. */
+/** The protobuf tag of `value`, which is field 1 of DocumentEventData and is length-delimited. */
 const VALUE_TAG = 1 * 8 + 2;
 
 export type SentEvent = Readonly<{ headers: Readonly<Record<string, string>>; body: Buffer }>;
@@ -61,7 +61,7 @@ function dataOf(definition: ServiceDefinition, doc: Doc): Buffer {
 }
 
 /**
- * As the HTTP binding of CloudEvents writes what a header may not hold
+ * Percent-encodes a header value as the CloudEvents HTTP binding requires
  * (https://github.com/cloudevents/spec/blob/v1.0.2/cloudevents/bindings/http-protocol-binding.md#3132-http-header-values).
  */
 const headerValue = (text: string): string =>

@@ -5,7 +5,7 @@ import { type TestBed, testBed } from './testing.ts';
 
 const parent = 'projects/test-project/databases/(default)/documents';
 
-describe('the methods that write one document', () => {
+describe('single-document write methods', () => {
   let bed: TestBed;
   before(async () => {
     bed = await testBed();
@@ -13,7 +13,7 @@ describe('the methods that write one document', () => {
   after(() => bed.close());
   const one = async (method: string, request: object) => (await bed.call(method, request))[0] ?? {};
 
-  test('assign an ID of 20 letters and digits, another for each document', async () => {
+  test('CreateDocument assigns a unique ID of 20 letters and digits', async () => {
     const request = { parent, collectionId: 'assigned', document: { fields: {} } };
     const names = await Promise.all(
       [1, 2, 3].map(async () => String((await one('CreateDocument', request))['name'])),
@@ -22,7 +22,7 @@ describe('the methods that write one document', () => {
     for (const name of names) assert.match(name, /\/assigned\/[A-Za-z0-9]{20}$/);
   });
 
-  test('answer the document as the commit left it, although another one follows at once', async () => {
+  test('concurrent UpdateDocument calls each return the version that they wrote', async () => {
     const name = `${parent}/raced/a`;
     const update = (n: number) =>
       one('UpdateDocument', { document: { name, fields: { n: { integerValue: n } } } });
@@ -33,7 +33,7 @@ describe('the methods that write one document', () => {
     assert.deepEqual(seen, ['1', '2', '3']);
   });
 
-  test('keep the create time of a document that is updated', async () => {
+  test("UpdateDocument keeps the document's create time", async () => {
     const name = `${parent}/kept/a`;
     const created = await one('CreateDocument', {
       parent,
@@ -46,7 +46,7 @@ describe('the methods that write one document', () => {
     assert.notDeepEqual(updated['updateTime'], created['updateTime']);
   });
 
-  test('refuse names, masks and requests that are not legal', async () => {
+  test('invalid names, masks and requests are rejected with INVALID_ARGUMENT', async () => {
     const refused: [string, object, RegExp][] = [
       ['CreateDocument', { parent: `${parent}/c`, collectionId: 'c' }, /not a parent/],
       ['CreateDocument', { parent, collectionId: '' }, /empty segment/],

@@ -1,6 +1,6 @@
 /**
- * The methods that write one document by its name: CreateDocument, UpdateDocument, DeleteDocument. Each is a commit of one
- * write, and answers the document as that commit left it.
+ * Implements CreateDocument, UpdateDocument and DeleteDocument. Each commits a single write, and returns the document
+ * as of that commit.
  */
 import { randomInt } from 'node:crypto';
 import { invalidArgument } from '../edge/status.ts';
@@ -17,7 +17,7 @@ type DatabaseNamed = (name: string) => Database;
 export type CreateDocumentRequest = Readonly<{
   parent: string;
   collectionId: string;
-  /** Empty: one is assigned. */
+  /** If empty, an ID is generated. */
   documentId: string;
   document: WireDocument;
   mask: WireMask;
@@ -30,7 +30,7 @@ export type UpdateDocumentRequest = Readonly<{
 }>;
 export type DeleteDocumentRequest = Readonly<{ name: string; currentDocument: WirePrecondition }>;
 
-/** As the clients make them: of 20 letters and digits. */
+/** Generated IDs have 20 letters and digits, like those of Google's clients. */
 const ID_LENGTH = 20;
 const ID_CHARACTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 

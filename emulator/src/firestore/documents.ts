@@ -1,6 +1,6 @@
 /**
- * The documents of one database, kept by collection, and views of them: the current one, and snapshots.
- * A snapshot costs nothing when it is taken (see versions.ts). Memory only: a restart begins empty.
+ * Stores one database's documents by collection, and provides the current view and snapshots. Taking a snapshot copies
+ * nothing (see versions.ts). The store is in memory, so it is empty after a restart.
  */
 import { type LargeMap, largeMap } from '../large-map.ts';
 import type { Change, Doc } from './doc.ts';
@@ -13,7 +13,7 @@ export type View = Readonly<{
   get(name: DocumentName): Doc | undefined;
   /** The documents directly in one collection, or in a group (`groupPath`), in no particular order. */
   collection(path: string): Iterable<Doc>;
-  /** The same in an order; undefined where they are so few that a scan is as good. */
+  /** Returns an index of the collection in this order, or undefined if the collection is small enough to scan. */
   ordered(path: string, orders: readonly Order[]): Index | undefined;
   /** The paths of all collections that hold a document. */
   collections(): Iterable<string>;
@@ -23,27 +23,27 @@ export type Snapshot = View & Readonly<{ close(): void }>;
 
 export type Documents = View &
   Readonly<{
-    /** Applies the changes of one commit, all or nothing: nothing here can fail. */
+    /** Applies one commit's changes. It cannot fail, so the commit is atomic. */
     apply(changes: readonly Change[]): void;
-    /** A view of what is committed now, or was before these changes, whatever is committed later. */
+    /** Returns a view that later commits do not affect. It shows the current state, with the `past` changes undone. */
     snapshot(past?: ReadonlyMap<string, Change>): Snapshot;
-    /** A view of what was before these changes, until the next one. */
+    /** Returns a view with the `past` changes undone. It is valid only until the next commit. */
     before(past: ReadonlyMap<string, Change>): View;
-    /** What is committed now, collection by collection. */
+    /** Returns all committed documents, grouped by collection. */
     all(): readonly (readonly Doc[])[];
     count(): number;
     /** How many documents one collection has. */
     countIn(path: string): number;
-    /** How many replaced documents open snapshots keep. */
+    /** Returns the number of old document versions that open snapshots keep. */
     replaced(): number;
     clear(): void;
   }>;
 
 type Collection = Readonly<{ docs: LargeMap<string, Doc>; indexes: Indexes }>;
-/** The collections of one ID, and how many documents they hold. */
+/** The collections that share an ID, and their total number of documents. */
 type Group = { readonly members: Set<Collection>; readonly indexes: Indexes; size: number };
 
-/** What stands for all collections of an ID in place of a collection's path, which never begins with a slash. */
+/** Returns the pseudo-path of a collection group. It starts with a slash, which a collection path never does. */
 export const groupPath = (collectionId: string): string => `/${collectionId}`;
 const groupPathOf = (name: DocumentName): string => groupPath(collectionIdOf(name));
 
@@ -120,7 +120,7 @@ export function documents(): Documents {
 
 type Undone = Pick<Taken, 'changeOf' | 'changes'>;
 
-/** What was before the past changes, whatever has changed since the snapshot was taken. */
+/** Combines the `past` changes with the changes since the snapshot. For the same document, `past` takes precedence. */
 const undone = (past: ReadonlyMap<string, Change>, taken: Taken | undefined): Undone => ({
   changeOf: (name) => past.get(name) ?? taken?.changeOf(name),
   *changes() {
@@ -145,7 +145,7 @@ function viewBefore(current: View, taken: Undone): View {
       for (const doc of current.collection(path)) if (isUnchanged(doc)) yield doc;
       yield* replacedIn(path);
     },
-    /** The current index without what has changed since, merged with the versions that were replaced. */
+    /** Merges the current index's unchanged entries with the old versions of the changed documents. */
     ordered(path, orders) {
       const index = current.ordered(path, orders);
       if (index === undefined) return undefined;
@@ -169,7 +169,7 @@ function viewBefore(current: View, taken: Undone): View {
     *collections() {
       const paths = new Set([...taken.changes()].flatMap(({ before }) => before?.name.collection ?? []));
       for (const path of current.collections()) {
-        // A collection whose documents are all new was not there.
+        // A collection that has only new documents did not exist at that time.
         if (Iterator.from(current.collection(path)).some(isUnchanged)) paths.add(path);
       }
       yield* paths;

@@ -1,32 +1,30 @@
-/**
- * A document's place in an order. The last order of a query is always the name, so no two places are equal.
- */
+/** A document's position in a sort order. A query always orders by name last, so no two positions are equal. */
 import { type Doc, fieldOf } from './doc.ts';
 import { type FieldPath, isName } from './field-path.ts';
 import { compareNames, compareValues } from './order.ts';
 import type { Value } from './values.ts';
 
-/** `byElement`: an index begins with the elements of an array, not with the array as a whole. */
+/** With `byElement`, the index has one entry per array element instead of one for the whole array. */
 export type Order = Readonly<{ path: FieldPath; sign: 1 | -1; byElement?: true }>;
 
-/** The keys of all orders before the name. */
+/** `keys` holds the values of all ordered fields before the name. */
 export type Entry = Readonly<{ doc: Doc; keys: readonly Value[] }>;
 
-/** Undefined for a document that lacks a field of the order: it has no place in it. */
+/** Returns undefined if the document lacks an ordered field, because it is then not in the index. */
 export function entryIn(orders: readonly Order[], doc: Doc): Entry | undefined {
   const keys: Value[] = [];
   for (const { path } of orders) {
-    // Names are compared as they are kept, and nothing after a name matters.
+    // Names are compared directly, and orders after the name have no effect.
     if (isName(path)) break;
     const key = fieldOf(doc, path);
     if (key === undefined) return undefined;
     keys.push(key);
   }
-  // An array that has grown keeps room for 16 more items, and an index keeps one for each document.
+  // `slice` drops the 16 spare slots that a grown array reserves, because an index keeps one array per document.
   return { doc, keys: keys.slice() };
 }
 
-/** The entries of a document in an index: one for each distinct element where it is by element, else at most one. */
+/** Returns a document's index entries: one per distinct element for a `byElement` index, otherwise at most one. */
 export function entriesIn(orders: readonly Order[], doc: Doc): readonly Entry[] {
   const entry = entryIn(orders, doc);
   if (entry === undefined) return [];
@@ -52,7 +50,7 @@ export function compareEntries(a: Entry, b: Entry, orders: readonly Order[]): nu
   return 0;
 }
 
-/** The first position whose item is not before, in items that are sorted so that all before come first. */
+/** Binary search for the first item for which `isBefore` is false. All items for which it is true must come first. */
 export function firstNotBefore<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {

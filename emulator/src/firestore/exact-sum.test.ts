@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { doublesOf, exactSum } from './exact-sum.ts';
 
-/** As a fraction over 2^1074, of which every double is a whole number. */
+/** Returns the value times 2^1074, which is an integer for every double. */
 function exact(value: number): bigint {
   const bits = new DataView(new ArrayBuffer(8));
   bits.setFloat64(0, value);
@@ -16,7 +16,7 @@ function exact(value: number): bigint {
 
 const magnitude = (value: bigint): bigint => (value < 0n ? -value : value);
 
-test('is the double next to the exact sum, in whatever order', () => {
+test('exactSum returns the double nearest to the exact sum, in any input order', () => {
   const double = fc.oneof(
     fc.double({ noNaN: true, noDefaultInfinity: true, min: -1e300, max: 1e300 }),
     fc.integer({ min: -1000, max: 1000 }).map((cents) => cents / 100),
@@ -36,7 +36,7 @@ test('is the double next to the exact sum, in whatever order', () => {
   );
 });
 
-test('does not overflow on the way, and follows IEEE 754 where the values are not finite', () => {
+test('exactSum avoids intermediate overflow and follows IEEE 754 for non-finite values', () => {
   const { MAX_VALUE } = Number;
   assert.equal(exactSum([MAX_VALUE, MAX_VALUE, -MAX_VALUE]), MAX_VALUE);
   assert.equal(exactSum([MAX_VALUE, MAX_VALUE]), Infinity);
@@ -47,7 +47,7 @@ test('does not overflow on the way, and follows IEEE 754 where the values are no
   assert.equal(exactSum([]), 0);
 });
 
-test('takes integers of any size apart without a loss', () => {
+test('doublesOf splits an integer of any size into doubles without loss', () => {
   for (const integer of [0n, 7n, -(2n ** 63n), 2n ** 63n - 1n, 2n ** 80n + 1n]) {
     assert.equal(
       doublesOf(integer).reduce((total, part) => total + BigInt(part), 0n),
@@ -57,4 +57,4 @@ test('takes integers of any size apart without a loss', () => {
   assert.equal(exactSum([...doublesOf(2n ** 53n + 1n), 0.5]), 2 ** 53 + 2);
 });
 
-test('the sum of -0 is 0', () => assert.equal(exactSum([-0]), 0));
+test('exactSum of -0 is 0', () => assert.equal(exactSum([-0]), 0));

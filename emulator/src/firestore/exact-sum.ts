@@ -1,22 +1,23 @@
 /**
- * The sum of doubles, rounded once: what comes out does not depend on their order, and has no error of its own. Shewchuk,
- * Adaptive Precision Floating-Point Arithmetic and Fast Robust Geometric Predicates (1997): a sum is kept as doubles that
- * do not overlap, smallest first.
+ * Sums doubles with a single final rounding, so the result does not depend on their order. The running sum is a list of
+ * non-overlapping doubles, smallest first. See Shewchuk, Adaptive Precision Floating-Point Arithmetic and Fast Robust
+ * Geometric Predicates (1997).
  */
 
-/** Above the largest sum of 2^64 doubles, so that no step on the way overflows where the sum itself does not. */
+/** Scaling down by this factor prevents intermediate overflow for up to 2^64 values. */
 const SCALE = 2 ** 64;
 
-/** As IEEE 754 adds where there are infinities or NaN. It begins at zero, so it is never -0. */
+/** Follows IEEE 754 for infinities and NaN. The sum starts at zero, so it is never -0. */
 export function exactSum(values: readonly number[]): number {
   const sum = rounded(values);
-  // A step on the way may have been too large; and if all of them are finite, scaling loses nothing that shows.
+  // A non-finite sum of finite values may be an intermediate overflow. Scaling avoids it without a visible loss of
+  // precision.
   if (Number.isFinite(sum)) return 0 + sum;
   if (values.every(Number.isFinite)) return rounded(values.map((value) => value / SCALE)) * SCALE;
   return values.filter((value) => !Number.isFinite(value)).reduce((total, value) => total + value, 0);
 }
 
-/** Doubles whose sum it is. */
+/** Splits an integer into doubles whose exact sum is that integer. */
 export function doublesOf(integer: bigint): readonly number[] {
   const parts: number[] = [];
   for (let rest = integer; rest !== 0n; ) {
@@ -44,7 +45,9 @@ function rounded(values: readonly number[]): number {
   return roundedOf(parts);
 }
 
-/** From the largest down to the first that does not vanish: there the result is decided but for an exact half. */
+/**
+ * Adds the parts from the largest down until an addition is inexact. That decides the result, except for an exact tie.
+ */
 function roundedOf(parts: readonly number[]): number {
   let index = parts.length - 1;
   let high = parts[index] ?? 0;
@@ -56,7 +59,7 @@ function roundedOf(parts: readonly number[]): number {
     high = before + part;
     low = part - (high - before);
   }
-  // Half-way between two doubles, the next smaller part says to which side.
+  // For a tie between two doubles, the sign of the next smaller part decides the direction.
   const below = parts[index - 1] ?? 0;
   if ((low < 0 && below < 0) || (low > 0 && below > 0)) {
     const twice = low * 2;

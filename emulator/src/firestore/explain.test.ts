@@ -27,7 +27,7 @@ describe('explain', () => {
       .join('; ');
   };
 
-  test('shows the indexes that the service would use', async () => {
+  test('explain lists the indexes that the real service would use', async () => {
     const c = bed.db.collection('c');
     const wanted: [Query, string][] = [
       [c, 'Collection (__name__ ASC)'],
@@ -43,14 +43,14 @@ describe('explain', () => {
         c.where(Filter.or(Filter.where('n', '==', 1), Filter.where('k', '==', 1))),
         'Collection (n ASC, __name__ ASC); Collection (k ASC, __name__ ASC)',
       ],
-      // It is not defined: what the query would need.
+      // This index is not defined, so explain shows the index that the query would need.
       [c.orderBy('x').orderBy('y'), 'Collection (x ASC, y ASC, __name__ ASC)'],
       [bed.db.collectionGroup('c').orderBy('n'), 'Collection Group (n ASC, __name__ ASC)'],
     ];
     for (const [query, want] of wanted) assert.equal(await used(query), want);
   });
 
-  test('with analyze runs the query, and counts what is billed', async () => {
+  test('explain with analyze runs the query and counts its billable reads', async () => {
     const c = bed.db.collection('c');
     const counts = async (query: Query): Promise<number[]> => {
       const { metrics, snapshot } = await query.explain({ analyze: true });
@@ -62,7 +62,7 @@ describe('explain', () => {
     assert.deepEqual(await counts(c.where('a', '==', 9)), [0, 0, 1]);
   });
 
-  test('an aggregation is planned, or run and counted', async () => {
+  test('explain only plans an aggregation by default, and runs it with analyze', async () => {
     const count = bed.db.collection('c').where('a', '==', 1).count();
     assert.equal((await count.explain()).snapshot, null);
     const { metrics, snapshot } = await count.explain({ analyze: true });

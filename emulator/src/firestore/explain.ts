@@ -1,13 +1,17 @@
 /**
- * Query Explain (https://cloud.google.com/firestore/docs/query-explain-report-reference): the indexes that the service
- * would use, and with `analyze` what it would count. This server uses none of them, and counts what the service bills.
+ * Implements Query Explain (https://cloud.google.com/firestore/docs/query-explain-report-reference). It reports the
+ * indexes that the real service would use and, with `analyze`, the counts that it would bill. This server does not use
+ * those indexes itself.
  */
 import type { Index, IndexField, VectorIndex } from './index-definitions.ts';
 import type { IndexPlan } from './index-needs.ts';
 
 export type WireExplain = Readonly<{ analyze: boolean }> | null | undefined;
 
-/** `read`: the documents that the query found or its offset passed over. Of an aggregation only their index entries count. */
+/**
+ * `read` counts the documents that the query returned or its offset skipped. An aggregation is billed only for their
+ * index entries.
+ */
 type Executed = Readonly<{
   resultsReturned: number;
   read: number;
@@ -15,7 +19,7 @@ type Executed = Readonly<{
   milliseconds: number;
 }>;
 
-/** Without `executed` the query was planned only. */
+/** `executed` is undefined if the query was only planned. */
 export function explainMetrics(plans: readonly IndexPlan[], executed: Executed | undefined): object {
   const used = plans.flatMap(({ queryScope, indexes, vector }) => {
     const scope = queryScope === 'COLLECTION' ? 'Collection' : 'Collection Group';
@@ -32,7 +36,7 @@ export function explainMetrics(plans: readonly IndexPlan[], executed: Executed |
   };
 }
 
-/** The service bills one read at least, and one for each 1,000 index entries of an aggregation. */
+/** The real service bills at least one read, and one read per 1,000 index entries of an aggregation. */
 function statsOf({ resultsReturned, read, isAggregation, milliseconds }: Executed): object {
   const [documents, entries] = isAggregation ? [0, read] : [read, 0];
   const nanoseconds = Math.round(milliseconds * 1e6);
@@ -58,13 +62,13 @@ const ORDERS = { ASCENDING: 'ASC', DESCENDING: 'DESC', CONTAINS: 'CONTAINS' } as
 const propertiesOf = ({ fields, nameOrder }: Index): string =>
   `(${[...fields, { path: '__name__', kind: nameOrder }].map(partOf).join(', ')})`;
 
-/** How the service writes the vector's part is not documented. */
+/** The real service's format for the vector field is undocumented. */
 const vectorProperties = ({ fields, path, dimension }: VectorIndex): string =>
   `(${[...fields.map(partOf), `${path} VECTOR<${dimension}>`].join(', ')})`;
 
 const partOf = ({ path, kind }: IndexField): string => `${path} ${ORDERS[kind]}`;
 
-/** The service writes its numbers as strings. */
+/** The real service writes numbers as strings here. */
 const struct = (values: object): object => ({
   fields: Object.fromEntries(
     Object.entries(values).map(([key, value]: [string, object | string | number]) => [

@@ -1,16 +1,16 @@
 /**
- * Field paths: `a.b` and quoted segments (`` a.`x.y` ``), and reading and changing nested fields by them.
- * Fields are immutable: a change returns new maps along the path and shares the rest.
+ * Parses field paths such as `a.b` and `` a.`x.y` ``, and uses them to read and change nested fields. Fields are
+ * immutable, so a change copies the maps along the path and shares the rest.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type Fields, fieldsOf, type Value } from './values.ts';
 
 export type FieldPath = readonly string[];
 
-/** What a filter, an order or a projection calls the document itself. */
+/** The field path that refers to the document's name in a filter, order or projection. */
 export const NAME = '__name__';
 
-/** Of its field names and the periods between them (https://cloud.google.com/firestore/quotas). */
+/** The maximum size of a path, including its periods (https://cloud.google.com/firestore/quotas). */
 const MAX_PATH_BYTES = 1_500;
 
 const SIMPLE = /[A-Za-z_][A-Za-z0-9_]*/y;
@@ -41,7 +41,7 @@ function checkLength(path: FieldPath): FieldPath {
 
 export const isName = (path: FieldPath): boolean => path.length === 1 && path[0] === NAME;
 
-/** One spelling for each path, for keys and for order. */
+/** Returns the canonical form of a path, for use in map keys and sorting. */
 export const formatFieldPath = (path: FieldPath): string =>
   path
     .map((segment) =>
@@ -60,7 +60,10 @@ export function getField(fields: Fields, path: FieldPath): Value | undefined {
   return value;
 }
 
-/** Sets or, with undefined, deletes. Whatever stands in the way of a nested value becomes a map. */
+/**
+ * Sets a field, or deletes it if `value` is undefined. Setting a nested field replaces any non-map value on its path
+ * with a map.
+ */
 export function setField(fields: Fields, path: FieldPath, value: Value | undefined): Fields {
   const [first, ...rest] = path;
   if (first === undefined) return fields;
@@ -72,7 +75,7 @@ export function setField(fields: Fields, path: FieldPath, value: Value | undefin
   return withField(fields, first, { valueType: 'mapValue', mapValue: { fields: changed } });
 }
 
-/** Only the masked fields. */
+/** Returns only the fields in the mask. */
 export function projectFields(fields: Fields, mask: readonly FieldPath[]): Fields {
   let projected = fieldsOf([]);
   for (const path of mask) {

@@ -1,6 +1,6 @@
 /**
- * The filters of a query, turned into one predicate over documents, with what the planner has to know of them.
- * A filter that is not known, or that the service would refuse, is refused by name.
+ * Compiles a query's filters into a document predicate, with the metadata that the planner needs. An unknown filter, or
+ * one that the real service would reject, throws an error that names it.
  */
 import { invalidArgument } from '../edge/status.ts';
 import { type Doc, fieldOf } from './doc.ts';
@@ -16,11 +16,11 @@ export type WireFilter = Readonly<{
   unaryFilter?: Readonly<{ op: string | number; operandType?: string; field?: WireField }>;
 }>;
 
-/** What holds for every match, as far as an index can find it. */
+/** Conditions that hold for every matching document and that an index can use. */
 export type Constraints = Readonly<{
-  /** Field paths that must equal a value in every match: two queries that differ here share no document. */
+  /** The value that each field path must equal. Two queries that require different values share no document. */
   equalities: ReadonlyMap<string, Value>;
-  /** No match has a value beyond one of these: below it where `side` is -1, above it where `side` is 1. */
+  /** Range limits on matching values. `side` is -1 for a lower bound and 1 for an upper bound. */
   bounds: readonly Readonly<{ path: string; value: Value; side: 1 | -1 }>[];
   /** An array that must contain a value. */
   element?: Readonly<{ path: FieldPath; value: Value }> | undefined;
@@ -29,31 +29,40 @@ export type Constraints = Readonly<{
 export type Filter = Constraints &
   Readonly<{
     matches(doc: Doc): boolean;
-    /** The constraints of each alternative. A function, because a filter that will be refused may have millions. */
+    /**
+     * Returns the constraints of each alternative. It is lazy, because an invalid filter may have millions of
+     * alternatives.
+     */
     branches(): readonly Constraints[];
-    /** Whether it asks for nothing but its bounds. */
+    /** Whether the filter consists only of its bounds. */
     isRange: boolean;
-    /** Fields under an inequality: a query is ordered by them even if it does not say so. */
+    /** The fields with an inequality filter. A query is implicitly ordered by them. */
     inequalities: readonly FieldPath[];
     /** How many alternatives the filter has in disjunctive normal form. */
     alternatives: number;
-    /** At most how many filters on the elements of an array hold together in one alternative. */
+    /** The maximum number of array-contains filters in any one alternative. */
     arrayFilters: number;
-    /** The operators in it, for the rules on which go together. */
+    /** All operators in the filter, for checking which combinations are allowed. */
     operators: readonly string[];
   }>;
 
 export const UNCONSTRAINED: Constraints = { equalities: new Map(), bounds: [] };
 
-/** Alternatives in disjunctive normal form (https://firebase.google.com/docs/firestore/query-data/queries). */
+/**
+ * The maximum number of alternatives in disjunctive normal form
+ * (https://firebase.google.com/docs/firestore/query-data/queries).
+ */
 const MAX_ALTERNATIVES = 30;
 const NEGATIVE: ReadonlySet<string> = new Set(['NOT_EQUAL', 'NOT_IN', 'IS_NOT_NULL', 'IS_NOT_NAN']);
 const ON_ELEMENTS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
-/** Filters on array elements in one disjunction (the same page). */
+/**
+ * The maximum number of array-contains filters per disjunction
+ * (https://firebase.google.com/docs/firestore/query-data/queries).
+ */
 const MAX_ARRAY_FILTERS = 1;
 const DISJUNCTIVE: ReadonlySet<string> = new Set(['OR', 'IN', 'ARRAY_CONTAINS_ANY']);
 
-/** Throws INVALID_ARGUMENT for a filter that is not known or not allowed. */
+/** Throws INVALID_ARGUMENT for an unknown or invalid filter. */
 export function parseFilter(wire: WireFilter): Filter {
   const filter = parse(wire);
   if (filter.alternatives > MAX_ALTERNATIVES) {
@@ -113,7 +122,7 @@ function checkOperand(wire: WireValue, op: string | number, path: FieldPath): Va
   return value;
 }
 
-/** A list of alternatives may hold arrays, though a stored array may not. */
+/** A list operand may contain arrays, although a stored array may not. */
 function checkOperandShape(wire: WireValue, where: string): Value {
   if (wire?.valueType !== 'arrayValue' || !('arrayValue' in wire)) return checkValue(wire, where);
   const values = wire.arrayValue.values.map((value, i) => checkValue(value, `${where}[${i}]`));
@@ -150,7 +159,8 @@ function constraintsOf(field: FieldPath, operator: string, value: Value): Constr
   const side = sideOf(operator);
   if (side !== undefined) return { ...UNCONSTRAINED, bounds: [{ path, value, side }] };
   if (operator !== 'EQUAL' && operator !== 'IN') return UNCONSTRAINED;
-  // An index has the name as its last field, where only bounds find it.
+  // Equality on the name also becomes a pair of bounds, because the name is an index's last field and is searched only
+  // by range.
   const bounds = isName(field) ? ([-1, 1] as const).map((end) => ({ path, value, side: end })) : [];
   return { equalities: new Map([[path, value]]), bounds };
 }

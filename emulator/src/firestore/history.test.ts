@@ -21,7 +21,7 @@ const docOf = (path: string, value: Value, time: number): Doc => ({
   updateTime: time,
 });
 
-/** A store whose commits are noted. */
+/** Creates a document store that records its commits in `past`. */
 function store(past: History) {
   const kept = documents();
   return {
@@ -33,7 +33,7 @@ function store(past: History) {
       kept.apply(changes);
       past.record(changes, time);
     },
-    /** What was there at the time: `c/a 1, c/b 2`. */
+    /** Returns the documents at `time`, formatted like `c/a 1, c/b 2`. */
     at: (time: number, now = time): string => {
       const view = kept.before(past.since(time, now));
       const docs = [...view.collections()].flatMap((path) => [...view.collection(path)]);
@@ -47,7 +47,7 @@ function store(past: History) {
 }
 
 describe('history', () => {
-  test('shows each state of the past hour, created, changed and deleted documents alike', () => {
+  test('a read at a past time reflects the creates, updates and deletes up to that time', () => {
     const { commit, at } = store(history());
     commit(START + 10, 'c/a', int(1));
     commit(START + 20, 'c/a', int(2));
@@ -59,7 +59,7 @@ describe('history', () => {
     assert.deepEqual(seen, ['', 'c/a 1', 'c/a 1', 'c/a 2, c/b 5', 'c/b 5', 'c/b 5', 'c/a 3, c/b 5']);
   });
 
-  test('refuses what is older than an hour, and the future', () => {
+  test('a read time in the future or more than an hour ago is rejected', () => {
     const past = history();
     const { commit, at } = store(past);
     commit(START, 'c/a', int(1));
@@ -71,7 +71,7 @@ describe('history', () => {
     assert.throws(() => past.since(START + 2, START + 1), { code: status.INVALID_ARGUMENT });
   });
 
-  test('a snapshot of the past shows it, whatever is committed afterwards', () => {
+  test('a snapshot at a past time is not affected by later commits', () => {
     const past = history();
     const { commit, kept } = store(past);
     commit(START, 'c/a', int(1));
@@ -87,21 +87,21 @@ describe('history', () => {
     snapshot.close();
   });
 
-  test('what was forgotten or does not fit in is refused, not answered wrong', () => {
+  test('a read time before the retained history is rejected with UNIMPLEMENTED', () => {
     const past = history();
     const { commit, at } = store(past);
     commit(START, 'c/a', int(1));
     past.forget(START + 5);
     assert.throws(() => at(START + 4, START + 5), { code: status.UNIMPLEMENTED });
     assert.equal(at(START + 5), 'c/a 1');
-    // Of 64 MB that are replaced, not all is kept.
+    // Replaces about 64 MB of documents, which exceeds the history's size limit.
     const large = arrayOf([{ valueType: 'stringValue', stringValue: 'x'.repeat(900_000) }]);
     for (let i = 0; i < 70; i++) commit(START + 10 + i, 'c/a', large);
     assert.throws(() => at(START + 10, START + 100), { code: status.UNIMPLEMENTED });
     assert.equal(at(START + 70, START + 100), 'c/a ?');
   });
 
-  test('more changes than are kept are pruned in little time', async () => {
+  test('recording 60,000 changes prunes the oldest within 5 s of CPU time', async () => {
     const past = history();
     const { commit, at } = store(past);
     const took = await cpuMillisecondsDuring(() => {

@@ -1,7 +1,7 @@
 /**
- * What was replaced within the past hour, for reads at a time
+ * Keeps the document versions that were replaced in the past hour, for reads at a given time
  * (https://docs.cloud.google.com/ruby/docs/reference/google-cloud-firestore-admin-v1/latest/Google-Cloud-Firestore-Admin-V1-Database-PointInTimeRecoveryEnablement).
- * What it keeps is bounded: where more was replaced than it holds, reads further back are refused, never answered wrong.
+ * The history is bounded, and a read before its start is rejected instead of returning wrong data.
  */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';
@@ -10,19 +10,20 @@ import { documentSize } from './size.ts';
 import type { Microseconds } from './time.ts';
 
 export type History = Readonly<{
-  /** Notes the changes of one commit. Times grow. */
+  /** Records one commit's changes. Times must increase. */
   record(changes: readonly Change[], time: Microseconds): void;
   /**
-   * The first change of each document after the time, which undone give what was there. Throws INVALID_ARGUMENT for the
-   * future, FAILED_PRECONDITION for more than an hour ago, UNIMPLEMENTED for what is not kept.
+   * Returns each document's first change after `time`. Undoing these changes gives the state at that time. Throws
+   * INVALID_ARGUMENT for a future time, FAILED_PRECONDITION for more than an hour ago, and UNIMPLEMENTED if the history
+   * was pruned.
    */
   since(time: Microseconds, now: Microseconds): ReadonlyMap<string, Change>;
-  /** There is no reading before this time. */
+  /** Discards the history, and rejects reads before `time`. */
   forget(time: Microseconds): void;
 }>;
 
 const KEPT_MICROSECONDS = 3_600_000_000;
-/** This server's own: of the documents that were replaced, by the service's reckoning of their size. */
+/** This server's limit on the total size of old versions, measured by Firestore's document size rules. */
 const MAX_BYTES = 32 * 1024 * 1024;
 const MAX_CHANGES = 10_000;
 
@@ -32,7 +33,7 @@ const bytesOf = (doc: Doc | undefined): number =>
   doc === undefined ? 0 : documentSize(doc.name, doc.fields);
 
 export function history(): History {
-  /** Oldest first; those before `first` are dropped. */
+  /** Ordered oldest first. Entries before the index `first` have been dropped. */
   let versions: Version[] = [];
   let first = 0;
   let bytes = 0;
@@ -77,7 +78,7 @@ export function history(): History {
       for (let i = versions.length - 1; i >= first; i--) {
         const version = versions[i];
         if (version === undefined || version.time <= time) break;
-        // The earlier one of a document takes the place of the later.
+        // The loop runs backwards, so each document's earliest change is the one that remains.
         changes.set(version.change.name.full, version.change);
       }
       return changes;

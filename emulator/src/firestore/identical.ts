@@ -1,6 +1,6 @@
 /**
- * Whether fields are the same to the bit, which is stricter than Firestore's equality of values: 3 and 3.0, or
- * 0 and -0, differ. It decides whether a write changed its document.
+ * Compares fields bit for bit, to decide whether a write changed its document. This is stricter than Firestore's value
+ * equality: 3 differs from 3.0, and 0 from -0.
  */
 import type { Fields, Value } from './values.ts';
 

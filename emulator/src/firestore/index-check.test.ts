@@ -9,7 +9,10 @@ import { type TestBed, testBed } from './testing.ts';
 
 const NAME = FieldPath.documentId();
 
-/** What the service asks for before it runs the query: `a↑ b↓` a composite index, `a↑ alone` an exemption; undefined: nothing. */
+/**
+ * Returns the index that the query is missing: `a↑ b↓` for a composite index, `a↑ alone` for a field override, or
+ * undefined if the query runs.
+ */
 async function asked(run: () => Promise<unknown>): Promise<string | undefined> {
   try {
     await run();
@@ -42,7 +45,7 @@ async function enforcing(definitions: object, run: (bed: TestBed, c: Query) => P
   }
 }
 
-test('single-field indexes, alone and merged, serve what they are documented to serve', () =>
+test('queries that single-field indexes can serve, individually or merged, need no composite index', () =>
   enforcing({}, async ({ db }, c) => {
     const queries: Query[] = [
       c,
@@ -75,7 +78,7 @@ test('single-field indexes, alone and merged, serve what they are documented to 
       assert.equal(await asked(() => query.get()), undefined, `query ${i}`);
   }));
 
-test('what they cannot serve asks for an index of the fields that equal, then those that are ordered', () =>
+test('a missing index is reported with the equality fields first, then the ordered fields', () =>
   enforcing({}, async ({ db }, c) => {
     const group = db.collectionGroup('c');
     const queries: [string, Query][] = [
@@ -97,7 +100,7 @@ test('what they cannot serve asks for an index of the fields that equal, then th
       ['a↓ __name__↑ COLLECTION', c.orderBy('a', 'desc').orderBy(NAME)],
       ['t∋ __name__↓ COLLECTION', c.where('t', 'array-contains', 'x').orderBy(NAME, 'desc')],
       ['__name__↓ COLLECTION', c.orderBy(NAME, 'desc')],
-      // Only the second part of the disjunction lacks one.
+      // Only the second branch of the disjunction lacks an index.
       ['b↑ a↑ COLLECTION', c.where(Filter.or(Filter.where('a', '>', 1), Filter.where('b', '==', 2)))],
       ['a↑ alone COLLECTION_GROUP', group.where('a', '==', 1)],
       ['a↓ alone COLLECTION_GROUP', group.orderBy('a', 'desc')],
@@ -107,7 +110,7 @@ test('what they cannot serve asks for an index of the fields that equal, then th
     for (const [want, query] of queries) assert.equal(await asked(() => query.get()), want);
   }));
 
-test('what is summed or averaged has to be in the index with the filters', () =>
+test('sum and average need an index that has both the filtered and the aggregated fields', () =>
   enforcing({}, async (_, c) => {
     const [sum, average] = [AggregateField.sum('n'), AggregateField.average('k')];
     const filtered = c.where('a', '==', 1);
@@ -119,7 +122,7 @@ test('what is summed or averaged has to be in the index with the filters', () =>
     assert.equal(await asked(() => filtered.where('b', '>', 1).count().get()), 'a↑ b↑ COLLECTION');
   }));
 
-test('indexes that are defined serve, also merged, in any order of what equals', () =>
+test('defined composite indexes can be merged, and match equality fields in any order', () =>
   enforcing(
     {
       indexes: [
@@ -165,7 +168,7 @@ test('indexes that are defined serve, also merged, in any order of what equals',
     },
   ));
 
-test('an override takes the indexes of a field away, or gives them for collection groups', () =>
+test("a field override removes a field's indexes or adds collection group indexes", () =>
   enforcing(
     {
       fieldOverrides: [
@@ -187,7 +190,7 @@ test('an override takes the indexes of a field away, or gives them for collectio
     },
   ));
 
-test('listeners and lists of documents are refused alike', () =>
+test('listeners and ListDocuments are also rejected if their index is missing', () =>
   enforcing({}, async (bed, c) => {
     const listened = new Promise<unknown>((_, reject) => {
       c.where('a', '==', 1)
@@ -200,7 +203,7 @@ test('listeners and lists of documents are refused alike', () =>
     assert.equal(await asked(() => listed), 'a↑ b↓ COLLECTION');
   }));
 
-test('by default a query without its index runs, and is logged once', async () => {
+test('by default, a query with a missing index runs and the index is logged once', async () => {
   const lines: string[] = [];
   const server = await startFirestore({ clock: manualClock(), log: (line) => lines.push(line) });
   process.env['FIRESTORE_EMULATOR_HOST'] = server.address;
@@ -217,7 +220,7 @@ test('by default a query without its index runs, and is logged once', async () =
   }
 });
 
-test('options that do not fit are refused with their place', async () => {
+test('startFirestore rejects invalid index options and names the field', async () => {
   const index = { collectionGroup: 'c', queryScope: 'COLLECTION', fields: [field('a'), field('b')] };
   const refused: [unknown, string][] = [
     [{ mode: 'error' }, 'indexes.mode is "error". Expected: warn, enforce, off.'],

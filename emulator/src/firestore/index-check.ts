@@ -1,6 +1,6 @@
 /**
- * What becomes of a query whose index is not defined. This server needs no indexes, the service does: so that a query
- * does not fail there for the first time, the server logs it, once for each index, or refuses it as the service would.
+ * Handles queries whose index is not defined. This server needs no indexes, but the real service does. To reveal the
+ * problem before production, the server logs each missing index once or rejects the query like the real service.
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
@@ -13,20 +13,20 @@ import type { Query } from './query.ts';
 
 export type IndexOptions = Readonly<{
   /**
-   * What becomes of a query that needs an index which is not defined: `warn` runs it and logs the index, once;
-   * `enforce` answers FAILED_PRECONDITION as the service does; `off` runs it. Default: `warn`.
+   * How to handle a query whose index is not defined. `warn` runs it and logs the index once, `enforce` returns
+   * FAILED_PRECONDITION like the real service, and `off` runs it silently. Default: `warn`.
    */
   mode?: 'warn' | 'enforce' | 'off';
   /**
-   * The content of a firestore.indexes.json, parsed: `indexes` and `fieldOverrides`. Whatever the mode, the limits on the
-   * index entries of a document hold for these indexes and the automatic ones. Default: none are defined.
+   * The parsed content of firestore.indexes.json, with `indexes` and `fieldOverrides`. In every mode, a document's
+   * index entry limits apply to these indexes and the automatic ones. Default: no definitions.
    */
   definitions?: unknown;
 }>;
 
 /**
- * Throws FAILED_PRECONDITION for a query that is refused. `aggregated`: the fields that are summed or averaged. What it
- * gives says how the service would serve the query.
+ * Throws FAILED_PRECONDITION if the query is rejected. `aggregated` lists the summed or averaged fields. The returned
+ * function gives the real service's index plans for the query.
  */
 export type IndexCheck = (
   query: Query,
@@ -34,13 +34,13 @@ export type IndexCheck = (
   aggregated?: readonly FieldPath[],
 ) => () => readonly IndexPlan[];
 
-/** By the name of the database. */
+/** Returns the index check for a database name. */
 export type IndexChecks = (database: string) => IndexCheck;
 
-/** Of the indexes that were logged. Queries over fields whose names are data could need any number. */
+/** Limits the number of logged indexes, because queries with dynamic field names could need any number. */
 const MAX_LOGGED = 1_000;
 
-/** Throws an error of one line for a mode that is not known. */
+/** Throws a one-line error for an unknown mode. */
 export function indexChecks(
   mode: IndexOptions['mode'] = 'warn',
   defined: IndexDefinitions,
@@ -75,7 +75,7 @@ export function indexChecks(
     };
 }
 
-/** The service gives the command that would create it. */
+/** Like the real service's error, this includes the gcloud command that creates the index. */
 function requiresVectorIndex(
   name: string,
   { scope }: Query,
@@ -102,7 +102,10 @@ function requiresVectorIndex(
   );
 }
 
-/** The service's link opens the console with the index filled in; here it is in the text, and the link is to the page. */
+/**
+ * The real service links to the console with the index filled in. This error links to the index page and includes the
+ * definition as text.
+ */
 function requiresIndex(name: string, definition: string): StatusError {
   const [, project, , database] = name.split('/');
   const within = database === '(default)' ? '' : `/databases/${database}`;

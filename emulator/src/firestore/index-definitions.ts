@@ -1,6 +1,6 @@
 /**
- * The definitions of a `firestore.indexes.json`, checked and read into one form
- * (https://firebase.google.com/docs/reference/firestore/indexes). What does not fit is refused with its place.
+ * Validates and normalizes the definitions in `firestore.indexes.json`
+ * (https://firebase.google.com/docs/reference/firestore/indexes). Each error gives the location of the invalid value.
  */
 import { type FieldPath, formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
 import { MAX_VECTOR_DIMENSIONS } from './values.ts';
@@ -11,22 +11,27 @@ type Order = Exclude<IndexKind, 'CONTAINS'>;
 
 export type IndexField = Readonly<{ path: string; kind: IndexKind }>;
 export type Index = Readonly<{
-  /** Without `__name__`, which ends every index. */
+  /** Excludes `__name__`, which is the last field of every index. */
   fields: readonly IndexField[];
   nameOrder: Order;
 }>;
-/** A composite index whose last field is a vector; the others are for filters. */
+/** A composite index whose last field is a vector. The other fields serve filters. */
 export type VectorIndex = Readonly<{ fields: readonly IndexField[]; path: string; dimension: number }>;
 export type FieldIndex = Readonly<{ queryScope: QueryScope; kind: IndexKind }>;
 
 export type IndexDefinitions = Readonly<{
   composites(collectionGroup: string, queryScope: QueryScope): readonly Index[];
   vectors(collectionGroup: string, queryScope: QueryScope): readonly VectorIndex[];
-  /** The indexes of the field by itself: automatic, or what an override of it, of a parent or of `*` says. */
+  /**
+   * Returns a field's single-field indexes: those of an override on the field, a parent or `*`, or otherwise the
+   * automatic ones.
+   */
   ofField(collectionGroup: string, path: FieldPath): readonly FieldIndex[];
 }>;
 
-/** What every field has that no override names (https://firebase.google.com/docs/firestore/query-data/index-overview). */
+/**
+ * The indexes of a field without an override (https://firebase.google.com/docs/firestore/query-data/index-overview).
+ */
 const AUTOMATIC: readonly FieldIndex[] = (['ASCENDING', 'DESCENDING', 'CONTAINS'] as const).map((kind) => ({
   queryScope: 'COLLECTION',
   kind,
@@ -35,10 +40,10 @@ const AUTOMATIC: readonly FieldIndex[] = (['ASCENDING', 'DESCENDING', 'CONTAINS'
 const SCOPES = ['COLLECTION', 'COLLECTION_GROUP'] as const;
 const ORDERS = ['ASCENDING', 'DESCENDING'] as const;
 const ANY_FIELD = '*';
-/** In a composite index (https://cloud.google.com/firestore/quotas). */
+/** The maximum number of fields in a composite index (https://cloud.google.com/firestore/quotas). */
 const MAX_FIELDS = 100;
 
-/** Throws an error of one line for definitions that the service would not take. */
+/** Throws a one-line error for definitions that the real service would reject. */
 export function parseDefinitions(definitions: unknown, where: string): IndexDefinitions {
   const file = objectOf(definitions, where, ['indexes', 'fieldOverrides']);
   const composites = new Map<string, Index[]>();
@@ -71,7 +76,7 @@ export function parseDefinitions(definitions: unknown, where: string): IndexDefi
   };
 }
 
-/** `__name__` has the direction of the last field unless it is named itself. */
+/** `__name__` has the direction of the last field unless the index lists it explicitly. */
 export const impliedNameOrder = (fields: readonly IndexField[]): Order =>
   fields.at(-1)?.kind === 'DESCENDING' ? 'DESCENDING' : 'ASCENDING';
 
@@ -113,7 +118,7 @@ function parseComposite(value: unknown, at: string): Readonly<{ key: string; ind
   return { key, index: { fields: known.slice(0, -1), nameOrder: last.kind } };
 }
 
-/** The service puts `__name__` in front of the vector where it was not said. */
+/** Drops `__name__`, because the real service inserts it before the vector field if it is omitted. */
 function vectorIndex(fields: readonly (IndexField | VectorField)[], at: string): VectorIndex {
   const last = fields.at(-1);
   const others = fields.slice(0, -1).flatMap((field) => ('dimension' in field ? [] : [field]));
@@ -150,7 +155,7 @@ function parseOverride(
   const name = path === ANY_FIELD ? ANY_FIELD : formatFieldPath(pathOf(path, `${at}.fieldPath`));
   const collectionGroup = textOf(raw['collectionGroup'], `${at}.collectionGroup`);
   const key = keyOf(collectionGroup, name);
-  // A policy of time to live may stand alone, and leaves the indexes as they are.
+  // A TTL policy without `indexes` keeps the automatic indexes.
   if (raw['indexes'] === undefined && raw['ttl'] !== undefined)
     return { collectionGroup, key, indexes: AUTOMATIC };
   const indexes = listOf(raw['indexes'], `${at}.indexes`).map((each, i): FieldIndex => {
@@ -198,7 +203,7 @@ function pathOf(value: unknown, at: string): FieldPath {
     const path = parseFieldPath(text);
     if (!isName(path) || text === NAME) return path;
   } catch {
-    // Reported below.
+    // The error below also covers a path that does not parse.
   }
   throw new Error(`${at} is "${text}", which is not a field path`);
 }

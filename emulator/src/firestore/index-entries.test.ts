@@ -50,8 +50,8 @@ const task: Fields = {
   description: text('Learn Cloud Firestore'),
 };
 
-describe('the index entries of a document', () => {
-  test('are as many as in the documented example: 13 of single fields, 6 of two composite indexes', () => {
+describe('indexUsage', () => {
+  test("the entry count matches Google's example: 13 single-field and 6 composite entries", () => {
     assert.equal(usage('cities/SF', city).count, 13);
     const indexes = [
       composite('cities', [up('city_name'), contains('neighborhoods')]),
@@ -61,7 +61,7 @@ describe('the index entries of a document', () => {
     assert.equal(usage('towns/SF', city, { indexes }).count, 13);
   });
 
-  test('are as large as in the documented examples', () => {
+  test("entry sizes match Google's documented examples", () => {
     const size = (definitions: object): number =>
       usage('users/jeff/tasks/my_task_id', task, definitions).largest.bytes;
     const only = (...indexes: object[]) => [exempt('tasks', '*'), exempt('tasks', 'done', indexes)];
@@ -74,14 +74,14 @@ describe('the index entries of a document', () => {
     assert.equal(size({ fieldOverrides, indexes: [composite('tasks', fields, 'COLLECTION_GROUP')] }), 85);
   });
 
-  test('add up to their sum', () => {
-    // The name tasks/a has 6 + 2 + 16 bytes, and each entry 32 more.
+  test('the total size is the sum of all entry sizes', () => {
+    // The name tasks/a takes 6 + 2 + 16 bytes, and each entry adds 32 bytes of overhead.
     const { bytes, largest } = usage('tasks/a', { done: bool(true), tags: arrayOf([text('x'), text('yz')]) });
     assert.equal(bytes, 2 * (56 + 5 + 1) + 2 * (56 + 5 + 5) + (56 + 5 + 2) + (56 + 5 + 3));
     assert.deepEqual(largest, { bytes: 66, fields: ['tags'] });
   });
 
-  test('hold values up to 1,500 bytes: strings, arrays and maps alike', () => {
+  test('indexed strings, bytes, arrays and maps are truncated to 1,500 bytes', () => {
     const entry = (value: Value): number => usage('c/a', { f: value }).largest.bytes - (20 + 2 + 32);
     assert.equal(entry(text('x'.repeat(1_498))), 1_499);
     assert.equal(entry(text('x'.repeat(100_000))), 1_500);
@@ -92,7 +92,7 @@ describe('the index entries of a document', () => {
     assert.deepEqual(largest, { bytes: 20 + 2 + 32 + 1_500, fields: ['f'] });
   });
 
-  test('are two for a map as a whole and two for each field in it, to any depth', () => {
+  test('a map has two index entries, plus two for each nested field at any depth', () => {
     assert.equal(count({ m: map({}) }), 2);
     assert.equal(count({ m: map({ a: int(1), n: map({ b: int(1) }) }) }), 8);
     assert.equal(usage('c/a', { m: map({ n: map({ bc: bool(true) }) }) }).largest.fields[0], 'm');
@@ -101,18 +101,18 @@ describe('the index entries of a document', () => {
     assert.equal(bytes, 20 + 7 + 1 + 32);
   });
 
-  test('are one for each different element of an array, whose maps are not looked into', () => {
+  test('an array adds one index entry per distinct element, without indexing fields of its maps', () => {
     assert.equal(count({ a: arrayOf([]) }), 2);
     assert.equal(count({ a: arrayOf([int(1), int(1), { valueType: 'doubleValue', doubleValue: 1 }]) }), 3);
     assert.equal(count({ a: arrayOf([map({ b: int(1) }), map({ b: int(2) })]) }), 4);
   });
 
-  test('are two for a vector, of 8 bytes for each dimension', () => {
+  test('a vector has two index entries, with 8 bytes per dimension', () => {
     const { count: entries, largest } = usage('c/a', { v: vector(3) });
     assert.deepEqual([entries, largest.bytes], [2, 20 + 2 + 24 + 32]);
   });
 
-  test('are none of an exempt field, of the fields in it, or with * of any', () => {
+  test('an exemption removes the entries of a field and its subfields, or of all fields with *', () => {
     const fields = { a: int(1), m: map({ b: int(1) }) };
     assert.equal(count(fields), 6);
     assert.equal(count(fields, { fieldOverrides: [exempt('c', 'a')] }), 4);
@@ -123,7 +123,7 @@ describe('the index entries of a document', () => {
     assert.equal(count({ a: int(1) }, { fieldOverrides: [exempt('c', 'a', twice)] }), 1);
   });
 
-  test('are in a composite index if the document has all its fields, exempt or not', () => {
+  test("a document is in a composite index if it has all the index's fields, even exempt fields", () => {
     const indexes = [composite('c', [up('a'), up('m.b')]), composite('c', [up('a'), contains('t')])];
     const fieldOverrides = [exempt('c', '*')];
     const inIndexes = (fields: Fields): number => count(fields, { indexes, fieldOverrides });
@@ -134,7 +134,7 @@ describe('the index entries of a document', () => {
   });
 });
 
-test('the bounds are never below the usage', () => {
+test('indexUsageAtMost is never below the exact index usage', () => {
   const key = fc.constantFrom('a', 'b', 'é日', 'm', 't');
   const { value: anyValue } = fc.letrec<{ value: Value }>((tie) => ({
     value: fc.oneof(
@@ -167,7 +167,7 @@ test('the bounds are never below the usage', () => {
       assert.ok(atMost.count >= counted.count && counted.count >= distinct.count);
       assert.ok(atMost.bytes >= counted.bytes && counted.bytes >= distinct.bytes);
       assert.ok(atMost.largest.bytes >= counted.largest.bytes);
-      // What the limits take small documents by.
+      // The limit check relies on this bound to skip small documents.
       if (hasComposites(definitions, name)) return;
       assert.ok(distinct.count <= 3 * documentBytes && distinct.largest.bytes <= 3 * documentBytes + 48);
     }),

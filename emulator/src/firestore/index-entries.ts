@@ -1,8 +1,8 @@
 /**
- * The index entries of one document and their sizes by the service's own rules
+ * Pure functions that compute the number and size of a document's index entries by the real service's rules
  * (https://firebase.google.com/docs/firestore/query-data/index-overview#index_entries and
- * https://firebase.google.com/docs/firestore/storage-size#index-entry-size): those of the single-field indexes, automatic
- * or as overrides say, and those of the composite indexes that are defined. Indexes of vectors are not counted. Pure.
+ * https://firebase.google.com/docs/firestore/storage-size#index-entry-size). They cover single-field indexes, including
+ * overrides, and the defined composite indexes. Vector indexes are not counted.
  */
 import { type FieldPath, getField, parseFieldPath } from './field-path.ts';
 import type { Index, IndexDefinitions, QueryScope } from './index-definitions.ts';
@@ -13,28 +13,32 @@ import { type Fields, type Value, vectorOf } from './values.ts';
 
 export type IndexUsage = Readonly<{
   count: number;
-  /** Bytes of all of them. */
+  /** The total size of all entries. */
   bytes: number;
   largest: Readonly<{ bytes: number; fields: readonly string[] }>;
 }>;
 
 /**
- * Longer values are cut (https://firebase.google.com/docs/firestore/quotas#indexes: "Maximum size of an indexed field
- * value: 1500 bytes. Field values over 1500 bytes are truncated"). That goes for whole arrays and maps as well. Another page
- * has them refused (https://docs.cloud.google.com/firestore/native/docs/understand-error-codes), which users do not see.
+ * Longer values are truncated, including whole arrays and maps
+ * (https://firebase.google.com/docs/firestore/quotas#indexes: "Maximum size of an indexed field value: 1500 bytes.
+ * Field values over 1500 bytes are truncated"). Another page says that they are rejected
+ * (https://docs.cloud.google.com/firestore/native/docs/understand-error-codes), but users do not observe that.
  */
 const MAX_INDEXED_BYTES = 1_500;
-/** Of a single field: ascending and descending, and array-contains for each element, in each scope. */
+/**
+ * The maximum single-field entries across both scopes: ascending and descending per field, and array-contains per
+ * element.
+ */
 const ORDERED = 4;
 const PER_ELEMENT = 2;
-/** In one UTF-16 code unit. */
+/** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const MAX_UTF8_BYTES = 3;
 const SCOPES: readonly QueryScope[] = ['COLLECTION', 'COLLECTION_GROUP'];
 
 export const hasComposites = (definitions: IndexDefinitions, name: DocumentName): boolean =>
   SCOPES.some((scope) => definitions.composites(collectionIdOf(name), scope).length > 0);
 
-/** At least as much as `indexUsage` gives, from the number of the fields and elements alone. */
+/** Returns an upper bound for `indexUsage`, computed only from the numbers of fields and elements. */
 export function indexUsageAtMost(
   definitions: IndexDefinitions,
   name: DocumentName,
@@ -50,7 +54,10 @@ export function indexUsageAtMost(
   return { count: entries, bytes: entries * bytes, largest: { bytes, fields: [] } };
 }
 
-/** `elementsOf` gives those of an array that have an entry: `distinctElements`, or more of them for an upper bound. */
+/**
+ * `elementsOf` selects the array elements that get an entry. Pass `distinctElements` for the exact usage, or return
+ * more elements for an upper bound.
+ */
 export function indexUsage(
   definitions: IndexDefinitions,
   name: DocumentName,
@@ -74,7 +81,7 @@ export function indexUsage(
   const addSingles = (at: Fields, parent: FieldPath, parentBytes: number): void => {
     for (const [key, value] of Object.entries(at)) {
       const path = [...parent, key];
-      // With the period in front, or, of the first one, the one byte that a string has more than its text.
+      // The extra byte is the preceding period or, for the first segment, a string's one byte of overhead.
       const pathBytes = parentBytes + Buffer.byteLength(key) + 1;
       const named = [path.join('.')];
       for (const { queryScope, kind } of definitions.ofField(group, path)) {
@@ -110,7 +117,7 @@ export function indexUsage(
   return { count, bytes, largest };
 }
 
-/** Equal elements of an array are one entry: the same value of the same document. */
+/** Removes duplicates, because equal elements of an array share one index entry. */
 export function distinctElements(values: readonly Value[]): readonly Value[] {
   const sorted = [...values].sort(compareValues);
   return sorted.filter((value, i) => {
@@ -121,13 +128,13 @@ export function distinctElements(values: readonly Value[]): readonly Value[] {
 
 const indexedSize = (value: Value): number => Math.min(MAX_INDEXED_BYTES, valueSize(value, ''));
 
-/** A vector is one value. */
+/** A vector is indexed as a single value, not as a map. */
 const isMap = (value: Value): value is Extract<Value, { valueType: 'mapValue' }> =>
   value.valueType === 'mapValue' && vectorOf(value) === undefined;
 
 type Nodes = Readonly<{ count: number; longestPath: number; longestArray: number }>;
 
-/** What the fields can have of entries in single-field indexes at most. The path is in bytes. */
+/** Returns upper bounds for the single-field entry count, the path size in bytes and the array length. */
 function nodesOf(fields: Fields, parentBytes: number): Nodes {
   let count = 0;
   let longestPath = 0;

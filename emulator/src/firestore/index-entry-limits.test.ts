@@ -8,7 +8,7 @@ import type { TtlPolicy } from './ttl.ts';
 
 type Run = (bed: TestBed) => Promise<void>;
 
-/** Mode `off` is for queries: the limits hold all the same. */
+/** The mode `off` only disables query checks. The index entry limits still apply. */
 async function withIndexes(definitions: object, run: Run, ttl: readonly TtlPolicy[] = []): Promise<void> {
   const bed = await testBed(manualClock(), { indexes: { mode: 'off', definitions }, ttl });
   try {
@@ -26,15 +26,15 @@ async function refused(write: Promise<unknown>, message: string): Promise<void> 
 }
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
-/** Two entries each. */
+/** Each field creates two index entries. */
 const fields = (count: number): Record<string, number> =>
   Object.fromEntries(numbers(count).map((i) => [`f${i}`, i]));
 const up = (fieldPath: string) => ({ fieldPath, order: 'ASCENDING' });
 const exempt = (collectionGroup: string, fieldPath: string) => ({ collectionGroup, fieldPath, indexes: [] });
 const TOO_MANY = 'too many index entries for entity /c/a';
 
-describe('a document of more than 40,000 index entries', () => {
-  test('is refused, one of 40,000 is not, and the refused one changes nothing', () =>
+describe('the limit of 40,000 index entries per document', () => {
+  test('a write with 40,000 index entries succeeds, and a larger one is rejected without a change', () =>
     withIndexes({}, async ({ db }) => {
       const doc = db.doc('c/a');
       await doc.set(fields(20_000));
@@ -46,7 +46,7 @@ describe('a document of more than 40,000 index entries', () => {
       await doc.delete();
     }));
 
-  test('is refused for the elements of an array, equal ones counted once', () =>
+  test('distinct array elements count toward the index entry limit', () =>
     withIndexes({}, async ({ db }) => {
       const doc = db.doc('c/a');
       await doc.set({ list: numbers(39_998) });
@@ -54,7 +54,7 @@ describe('a document of more than 40,000 index entries', () => {
       await doc.set({ list: Array.from({ length: 50_000 }, (_, i) => i % 10) });
     }));
 
-  test('is refused for the fields in a map, and the whole commit with it', () =>
+  test('nested map fields count toward the index entry limit, and a violation fails the whole commit', () =>
     withIndexes({}, async ({ db }) => {
       const batch = db.batch().set(db.doc('c/b'), { n: 1 });
       await refused(batch.set(db.doc('c/a'), { m: fields(20_000) }).commit(), TOO_MANY);
@@ -62,7 +62,7 @@ describe('a document of more than 40,000 index entries', () => {
       await db.doc('c/a').set({ m: fields(19_999) });
     }));
 
-  test('is refused in a transaction and by a bulk writer', () =>
+  test('the index entry limit also applies in a transaction and to a bulk writer', () =>
     withIndexes({}, async ({ db }) => {
       const inTransaction = db.runTransaction(async (transaction) => {
         transaction.set(db.doc('c/a'), fields(20_001));
@@ -80,7 +80,7 @@ describe('a document of more than 40,000 index entries', () => {
       );
     }));
 
-  test('goes in where its fields are exempt', () => {
+  test('exempt fields do not count toward the index entry limit', () => {
     const fieldOverrides = [exempt('c', 'list'), exempt('c', 'm'), exempt('all', '*')];
     const list = { list: numbers(41_000) };
     const run: Run = async ({ db }) => {
@@ -92,7 +92,7 @@ describe('a document of more than 40,000 index entries', () => {
     return withIndexes({ fieldOverrides }, run, [{ collectionGroup: 'c', field: 'expiresAt' }]);
   });
 
-  test('is refused for the entries of the composite indexes that are defined', async () => {
+  test('entries in defined composite indexes count toward the index entry limit', async () => {
     const tagged = { collectionGroup: 'c', queryScope: 'COLLECTION' };
     const indexes = ['a', 'b'].map((name) => ({
       ...tagged,
@@ -100,7 +100,7 @@ describe('a document of more than 40,000 index entries', () => {
     }));
     const large = { a: 1, b: 2, list: numbers(13_332) };
     await withIndexes({ indexes }, async ({ db }) => {
-      // 6 + 3 × 13,331 = 39,999.
+      // This document has 6 + 3 × 13,331 = 39,999 entries.
       await db.doc('c/a').set({ ...large, list: numbers(13_331) });
       await refused(db.doc('c/a').set(large), TOO_MANY);
     });
@@ -108,7 +108,7 @@ describe('a document of more than 40,000 index entries', () => {
   });
 });
 
-describe('an index entry of more than 7.5 KiB', () => {
+describe('the limit of 7.5 KiB per index entry', () => {
   const indexes = [
     {
       collectionGroup: 'c',
@@ -119,9 +119,9 @@ describe('an index entry of more than 7.5 KiB', () => {
   const long = 'x'.repeat(2_000);
   const five = { a: long, b: long, d: long, e: long, f: long };
 
-  test('is refused: six long values in one composite index, of 7,680 bytes at most', () =>
+  test('a composite index entry of 7,680 bytes is accepted, and one byte more is rejected', () =>
     withIndexes({ indexes }, async ({ db }) => {
-      // The name c/a has 20 bytes, the entry 32 more.
+      // The name c/a takes 20 bytes, and the entry adds 32 bytes of overhead.
       await db.doc('c/a').set({ ...five, g: 'x'.repeat(127) });
       await refused(
         db.doc('c/a').set({ ...five, g: 'x'.repeat(128) }),
@@ -131,7 +131,7 @@ describe('an index entry of more than 7.5 KiB', () => {
       await db.doc('other/a').set({ ...five, g: long });
     }));
 
-  test('is refused with a message that fits, however many fields the index has', () => {
+  test('the error for an oversized index entry truncates a long list of field names', () => {
     const names = numbers(100).map((i) => `${'f'.repeat(1_000)}${i}`);
     const wide = [{ ...indexes[0], fields: names.map((name) => up(name)) }];
     return withIndexes({ indexes: wide }, async ({ db }) => {
@@ -143,11 +143,11 @@ describe('an index entry of more than 7.5 KiB', () => {
     });
   });
 
-  test('is refused for a long name as well', () =>
+  test('a long document name can make an index entry too large', () =>
     withIndexes({ fieldOverrides: [exempt('l', 'exempt')] }, async ({ db }) => {
       const id = 'x'.repeat(1_400);
       const path = `c/${id}/d/${id}/e/${id}/l/a`;
-      // Its name has 4,229 bytes, that of its parent 4,225.
+      // The document's name takes 4,229 bytes, and its parent's name 4,225.
       await refused(
         db.doc(path).set({ f: 1 }),
         `Index entry is too large. (f of /${path}: 8496 bytes, at most 7680)`,
@@ -156,17 +156,17 @@ describe('an index entry of more than 7.5 KiB', () => {
       await db.doc(path).set({});
     }));
 
-  test('is not what a long string, list or map by itself has', () =>
+  test('a single long string, array or map does not exceed the index entry size limit', () =>
     withIndexes({}, async ({ db }) => {
       const huge = 'x'.repeat(300_000);
       await db.doc('c/a').set({ s: huge, list: [huge], m: { s: huge } });
     }));
 });
 
-test('index entries of more than 8 MiB in sum are refused, of one field less they are not', () =>
+test('a document whose index entries total more than 8 MiB is rejected', () =>
   withIndexes({ fieldOverrides: [exempt('exempt', '*')] }, async ({ db }) => {
     const id = 'x'.repeat(1_400);
-    // The name has 1,419 bytes; an entry of the number f1000 1,419 + 6 + 8 + 32.
+    // The name takes 1,419 bytes, so an entry for a numeric field such as f1000 takes 1,419 + 6 + 8 + 32.
     const some = (count: number) => Object.fromEntries(numbers(count).map((i) => [`f${i + 1_000}`, i]));
     const most = Math.floor(8_388_608 / (2 * 1_465));
     await db.doc(`c/${id}`).set(some(most));
