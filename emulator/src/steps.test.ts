@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { admission, runInTurns, sort, type Steps } from './steps.ts';
 
-test('sorts as toSorted does, with few comparisons in each step', () => {
+test('sort gives the same result as toSorted, with under 400 comparisons per step', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(50), { maxLength: 2_000, size: 'max' }), (keys) => {
       const items = keys.map((key, place) => ({ key, place }));
@@ -24,7 +24,7 @@ test('sorts as toSorted does, with few comparisons in each step', () => {
   );
 });
 
-test('other work runs during a long computation', async () => {
+test('runInTurns lets other work run during a long computation', async () => {
   let hasRun = false;
   setImmediate(() => (hasRun = true));
   function* compute(): Steps<boolean> {
@@ -34,7 +34,7 @@ test('other work runs during a long computation', async () => {
   assert.ok(await runInTurns(compute()));
 });
 
-test('a burst of calls begins in order, some in each turn', async () => {
+test('admission starts a burst of calls in order, a limited number per event loop turn', async () => {
   const calls = admission(2);
   let begun = '';
   for (const name of 'abcde') void Promise.resolve(calls.enter()).then(() => (begun += name));

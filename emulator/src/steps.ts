@@ -1,13 +1,16 @@
 /**
- * Long computations that do not stall the event loop, which all three servers share. A generator yields wherever it may be
- * interrupted, and its caller decides whether other work runs there.
+ * Runs long computations without stalling the event loop, which all three servers share. A generator yields wherever it
+ * can be interrupted, and its caller decides whether to let other work run at those points.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-/** A computation of a `T`. One step should take well under a millisecond. */
+/** An interruptible computation that returns a `T`. Each step should take well under a millisecond. */
 export type Steps<T = void> = Generator<void, T, void>;
 
-/** How long a computation keeps the event loop. A call of a client takes several turns, and waits this long in each. */
+/**
+ * How long a computation may block the event loop. A client call spans several turns and can be delayed this long in
+ * each.
+ */
 const SLICE_MS = 5;
 
 export function runAtOnce<T>(steps: Steps<T>): T {
@@ -29,12 +32,15 @@ export async function runInTurns<T>(steps: Steps<T>): Promise<T> {
 }
 
 export type Admission = Readonly<{
-  /** Undefined when the call may begin at once. Calls begin in the order in which they asked. */
+  /** Returns undefined if the call can start immediately, or else a promise to await. Calls start in arrival order. */
   enter(): Promise<void> | undefined;
   waiting(): number;
 }>;
 
-/** Spreads a burst of calls over turns of the event loop, which would otherwise handle all that its sockets hold. */
+/**
+ * Spreads a burst of calls over several event loop turns. Otherwise one turn would handle every call that is buffered
+ * in the sockets.
+ */
 export function admission(perTurn: number): Admission {
   const queue: (() => void)[] = [];
   let admitted = 0;
@@ -54,7 +60,7 @@ export function admission(perTurn: number): Admission {
   };
 }
 
-/** One step for each item. */
+/** Runs `act` for each item, one item per step. */
 export function* forEach<T>(items: Iterable<T>, act: (item: T) => unknown): Steps {
   for (const item of items) {
     act(item);
@@ -62,7 +68,7 @@ export function* forEach<T>(items: Iterable<T>, act: (item: T) => unknown): Step
   }
 }
 
-/** `map` with a function that takes steps of its own. */
+/** Like `map`, for a conversion function that is itself interruptible. */
 export function* mapSteps<T, U>(
   items: readonly T[],
   convert: (item: T, index: number) => Steps<U>,
@@ -72,10 +78,10 @@ export function* mapSteps<T, U>(
   return converted;
 }
 
-/** Items that one step of a sort handles. */
+/** The number of items that one step of a sort handles. */
 const SORTED_AT_ONCE = 64;
 
-/** A stable merge sort. The items must not change meanwhile. */
+/** An interruptible, stable merge sort. The items must not change while it runs. */
 export function* sort<T extends object>(items: readonly T[], compare: (a: T, b: T) => number): Steps<T[]> {
   yield;
   if (items.length <= SORTED_AT_ONCE) return items.toSorted(compare);
@@ -83,7 +89,7 @@ export function* sort<T extends object>(items: readonly T[], compare: (a: T, b: 
   const left = yield* sort(items.slice(0, middle), compare);
   const right = yield* sort(items.slice(middle), compare);
   const merged = left.concat(right);
-  // When the left half is used up, the rest of the right half is in its place already.
+  // When the left half is exhausted, the rest of the right half is already in position.
   for (let l = 0, r = 0, a = left[0]; a !== undefined; a = left[l]) {
     const b = right[r];
     if (b !== undefined && compare(b, a) < 0) merged[l + r++] = b;

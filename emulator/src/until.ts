@@ -1,15 +1,17 @@
 /**
- * Waiting in tests for what other processes, sockets and real timers bring about. Counted in looks and not by a clock, so
- * that a machine that is suspended or busy uses none of them up: two minutes where nothing else runs, longer elsewhere.
+ * Lets tests wait for the effects of other processes, sockets and real timers. The timeout is counted in polls instead
+ * of by a clock, so a suspended or busy machine does not use it up. It is two minutes on an idle machine, and longer on
+ * a busy machine.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
 const PATIENCE_MS = 120_000;
 
 /**
- * Looks until it finds something that counts as true, and resolves with it. Rejects after two minutes of looks with
- * `what`, by default the text of `look`. What `look` itself throws or rejects with is passed on at once. `pauseMs`
- * lies between two looks; a look that makes a server work wants a longer one, or the wait keeps a processor busy.
+ * Polls `look` until it returns a truthy value, and resolves with that value. After two minutes of polling, rejects
+ * with the message `what`, which defaults to the source of `look`. An error from `look` is rethrown immediately.
+ * `pauseMs` is the poll interval. Use a longer interval if each poll makes a server do work, or the wait keeps a CPU
+ * busy.
  *
  * @example
  * ```ts

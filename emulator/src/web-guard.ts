@@ -1,31 +1,34 @@
 /**
- * Keeps web pages away from the HTTP servers of the stack. Those listen on the loopback interface, where every page that
- * is open in a browser on the machine can send requests, and by DNS rebinding even read the answers. There is no login
- * to a local stack, so the request itself must show that no page of another site has made it:
+ * Protects the stack's HTTP servers from web pages. The servers listen on the loopback interface, so any page that is
+ * open in a browser on this machine can send them requests. With DNS rebinding, it can even read the responses. A local
+ * stack has no login, so the headers must show that a request does not come from another site:
  *
- * - `Host` is a loopback name or address. A page whose name was rebound to 127.0.0.1 still sends its own name.
- * - `Origin`, which browsers set and programs do not, is absent or the origin of this very server. `null` is not.
- * - `Sec-Fetch-Site` is absent, `same-origin` or `none`, which is an address typed by the user.
+ * - `Host` must be a loopback name or address. A page whose name was rebound to 127.0.0.1 still sends its own name.
+ * - `Origin`, which only browsers set, must be absent or this server's own origin. `null` is rejected.
+ * - `Sec-Fetch-Site` must be absent, `same-origin` or `none` (an address that the user typed).
  *
- * Command-line clients and Google's libraries send nothing of the kind. gRPC needs no guard: it is
- * HTTP/2 without TLS, which no browser speaks.
+ * Command-line clients and Google's libraries pass these checks. gRPC needs no guard, because browsers do not support
+ * HTTP/2 without TLS.
  */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 
 const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const OWN_SITES = new Set(['same-origin', 'none']);
 
-/** Answers a request of another site with 403 and `{"error":"…"}`, reading nothing of it, and says that it did. */
+/**
+ * If the request comes from another site, responds with 403 and `{"error":"…"}` without reading the body, and returns
+ * true.
+ */
 export function refusedForeign(request: IncomingMessage, response: ServerResponse): boolean {
   const error = foreignRequest(request.headers);
   if (error === undefined) return false;
-  // Its body may be long, or never end.
+  // Close the connection, because the unread body may be long or endless.
   response.writeHead(403, { 'content-type': 'application/json', connection: 'close' });
   response.end(`${JSON.stringify({ error })}\n`);
   return true;
 }
 
-/** Why the request is not accepted, as one line; undefined where it is. */
+/** Returns a one-line reason to reject the request, or undefined if it is allowed. */
 function foreignRequest(headers: IncomingHttpHeaders): string | undefined {
   const { host, origin, 'sec-fetch-site': site } = headers;
   if (host === undefined || !LOOPBACK_HOST.test(host)) {

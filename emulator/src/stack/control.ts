@@ -14,15 +14,16 @@ import type { Pages } from './desk.ts';
 
 export type Control = Readonly<{ url: string; close(): Promise<void> }>;
 
-/** A state takes several times its bytes of heap while it is read, and Node has 4 GB unless it is given more. */
+/** Parsing a state takes several times its size on the heap, and Node's default heap limit is 4 GB. */
 const MAX_STATE_BYTES = 1024 * 1024 * 1024;
 
 const ACCEPTED =
   '/state, /reset, /save, /load, /clock, /faults, /log, /healthz, /oidc/jwks, /v1/projects/…, /v2/projects/…';
 
 /**
- * `handles` are asked in turn; `read` answers a GET by its path. `GET /healthz` answers 200 once the server listens.
- * Throws an error that names the port when it is taken.
+ * Starts the control server. Each request goes to `handles` in order, and then to `read`, which maps GET paths to their
+ * responses. `GET /healthz` returns 200 once the server is listening. If the port is in use, throws an error that names
+ * it.
  */
 export async function startControl(
   port: number,
@@ -57,10 +58,11 @@ export async function startControl(
         if (body instanceof Readable) await pipeline(body, response);
         else response.end(`${JSON.stringify(body)}\n`);
       })
-      // The client has gone.
+      // The client has disconnected.
       .catch(() => response.destroy());
   });
-  // Node would close an idle connection after 5 s, and on a busy machine a request that is just being sent with it.
+  // By default, Node closes an idle connection after 5 s. On a busy machine, that can drop a request that is being sent
+  // on it.
   server.keepAliveTimeout = 0;
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) =>
@@ -82,7 +84,7 @@ export async function startControl(
   };
 }
 
-/** A page that cannot be made is a line of text: what went wrong is for the person who asked. */
+/** Serves a Desk page. If that fails, responds with the error as plain text for the user to read. */
 async function answerPage(pages: Pages, request: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     const body = await readBody(request, MAX_BODY_BYTES);

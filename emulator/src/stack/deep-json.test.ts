@@ -14,7 +14,7 @@ async function post(path: string, body: string | Buffer): Promise<readonly [stat
   return [response.status, await response.text()];
 }
 
-test('every route that takes JSON rejects deep nesting with 400 and the limit', async () => {
+test('every JSON route rejects deep nesting with 400 and states the depth limit', async () => {
   for (const path of [
     '/faults',
     '/faults/restart',
@@ -37,7 +37,7 @@ test('a document that nests too deeply for Firestore is rejected with 400 at eve
   }
 });
 
-test('a REST body keeps a 64-bit integer, and is not garbled by its encoding', async () => {
+test('a UTF-16 REST body keeps 64-bit integers and non-ASCII text, and a Latin-1 body is rejected', async () => {
   const body = '{"fields":{"id":{"integerValue":9007199254740993},"city":{"stringValue":"Zürich"}}}';
   assert.match(
     (await post(USERS, Buffer.from(body, 'utf16le')))[1],

@@ -24,7 +24,7 @@ export type DeploymentPorts = Readonly<{
   samples: Samples;
 }>;
 
-/** Undefined: there is no resource of that name. */
+/** One reader per resource kind. A reader returns undefined if no resource has that name. */
 type Readers = Readonly<Record<string, (name: string) => object | undefined>>;
 
 export function deploymentApi(ports: DeploymentPorts): RestHandler {
@@ -90,7 +90,7 @@ function subscriptionsOf(
 
 const refusal = (status: number, message: string) => ({ status, body: { error: { message } } });
 
-/** None where Pub/Sub is Google's emulator. */
+/** Returns the Pub/Sub readers, or none if Pub/Sub runs on Google's emulator. */
 function ofPubsub({ looks: { pubsub }, samples }: DeploymentPorts): Readers {
   if (pubsub === undefined) return {};
   const topicOf = (name: string) => pubsub.topics().find(({ config }) => config.name === name);

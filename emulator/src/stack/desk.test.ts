@@ -1,4 +1,7 @@
-/** The desk's pages pass the guard of the control server, and its code is loaded by the first request for one. */
+/**
+ * Tests that Desk's pages go through the control server's origin check, and that Desk's code is loaded on the first
+ * page request.
+ */
 import assert from 'node:assert/strict';
 import { request as httpRequest } from 'node:http';
 import { test } from 'node:test';
@@ -31,7 +34,7 @@ function ask(
   });
 }
 
-test('loads the desk once, at the first page, and gives it the request as it came', async (t) => {
+test('Desk is loaded once, on the first page request, and receives each request unchanged', async (t) => {
   let loads = 0;
   const pages = deskPages(async () => {
     loads += 1;
@@ -58,7 +61,7 @@ test('loads the desk once, at the first page, and gives it the request as it cam
   assert.equal((await ask(`${control.url}/desktop`, 'GET', {})).status, 404, 'no page of the desk');
 });
 
-test('refuses every page and every action to other web pages, and loads nothing for them', async (t) => {
+test('cross-site requests to Desk get 403 and do not load Desk', async (t) => {
   let loads = 0;
   const pages = deskPages(async () => {
     loads += 1;
@@ -92,7 +95,7 @@ test('refuses every page and every action to other web pages, and loads nothing 
   assert.equal((await ask(`${control.url}/desk/publish`, 'POST', own)).body, 'reached');
 });
 
-test('a desk that cannot be loaded is an answer in text, and is loaded again by the next request', async (t) => {
+test('if Desk fails to load, the response is a plain-text 500 and the next request retries the load', async (t) => {
   let loads = 0;
   const pages = deskPages(async () => {
     loads += 1;
@@ -110,7 +113,7 @@ test('a desk that cannot be loaded is an answer in text, and is loaded again by 
   assert.equal((await ask(`${control.url}/desk/`, 'GET', {})).body, 'here');
 });
 
-test('a stack without a desk answers as before', async (t) => {
+test('a control server without Desk returns 404 for /desk/', async (t) => {
   const control = await startControl(0, [], {});
   t.after(control.close);
   const { status, body } = await ask(`${control.url}/desk/`, 'GET', {});

@@ -11,28 +11,28 @@ import type { Stack } from './stack-types.ts';
 export type DeskPorts = Pick<Stack, 'state' | 'clock' | 'faults' | 'reset'> &
   Readonly<{
     looks: Looks;
-    /** The latest comes first, at most 1,000. */
+    /** Returns the latest 1,000 log lines, newest first. */
     log(): readonly LoggedLine[];
     /** Adds a line to the log. */
     write(line: string): void;
-    /** The variables that lead a program to this stack. */
+    /** Returns the environment variables that point a program at this stack. */
     environment(): Readonly<Record<string, string>>;
-    /** The stack awaits `close` before it ends its servers. */
+    /** Registers a function that the stack awaits before it stops its servers. */
     onClose(close: () => Promise<void>): void;
-    /** A POST to the control API, as a client of it would send one. */
+    /** Sends a POST to the control API, as an external client would. */
     post(path: string, body: object): Promise<RestAnswer>;
   }>;
 
 export type Desk = (request: Request) => Promise<Response>;
 export type OpenDesk = (ports: DeskPorts) => Desk;
 
-/** Pages of the control address. */
+/** The HTML pages served on the control address. */
 export type Pages = Readonly<{
   has(path: string): boolean;
   answer(request: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void>;
 }>;
 
-/** `load` is called once, by the first request, and again only after it has failed. */
+/** `load` is called on the first request, and is only called again if it failed. */
 export function deskPages(load: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
   let opened: Promise<Desk> | undefined;
   const desk = (): Promise<Desk> => {

@@ -1,4 +1,4 @@
-/** What the documents print must work as it is printed. */
+/** Runs the examples in the README and docs/local.md exactly as they are printed. */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -27,7 +27,7 @@ before(async () => {
 });
 after(() => stack?.close());
 
-test('the seed of the README makes what it says', () => {
+test("the README's seed creates the expected topics, subscriptions, queue and document", () => {
   const { pubsub, tasks, firestore } = stack.state() as unknown as Record<string, Record<string, number>>;
   assert.deepEqual(
     [pubsub?.['topics'], pubsub?.['subscriptions'], tasks?.['queues'], firestore?.['documents']],
@@ -35,7 +35,7 @@ test('the seed of the README makes what it says', () => {
   );
 });
 
-test('the test of the README passes', async () => {
+test("the README's example test passes", async () => {
   const [code = ''] = blocks(await readFile(README, 'utf8'), 'js');
   const flags = ['--conditions=source', '--input-type=module', '--test-reporter=tap'];
   const options = { cwd: new URL('.', README), env: { ...process.env, NODE_TEST_CONTEXT: undefined } };
@@ -45,7 +45,7 @@ test('the test of the README passes', async () => {
 
 for (const document of [README, LOCAL]) {
   const name = document.pathname.split('/').slice(-2).join('/');
-  test(`the requests of ${name} are answered`, { skip: !hasCurl && 'curl is not on the path' }, async (t) => {
+  test(`the curl examples in ${name} succeed`, { skip: !hasCurl && 'curl is not on the path' }, async (t) => {
     const scripts = blocks(await readFile(document, 'utf8'), 'sh').filter((code) => code.includes('curl'));
     assert.ok(scripts.length > 1);
     const cwd = folder(t)('.');

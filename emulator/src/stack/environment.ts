@@ -6,7 +6,7 @@ export type EnvironmentSource = Readonly<{
   pubsub?: string | undefined;
   firestore?: string | undefined;
   tasks?: string | undefined;
-  /** A URL. */
+  /** The Postgres connection URL. */
   postgres?: string | undefined;
   control: string;
   project: string;
@@ -29,9 +29,9 @@ export function environmentOf(addresses: EnvironmentSource): Readonly<Record<str
     ...(postgres !== undefined && { DATABASE_URL: postgres }),
     LOCAL_STACK_CONTROL: control,
     GOOGLE_CLOUD_PROJECT: project,
-    // Otherwise Google's Node clients first look for a metadata server that a laptop does not have.
+    // Without this, Google's Node clients first try to reach a metadata server, which a laptop does not have.
     METADATA_SERVER_DETECTION: 'none',
-    // gcloud speaks REST, which the control address does.
+    // gcloud uses REST, which the control address serves.
     ...(pubsub !== undefined && { CLOUDSDK_API_ENDPOINT_OVERRIDES_PUBSUB: `${control}/` }),
     ...(tasks !== undefined && { CLOUDSDK_API_ENDPOINT_OVERRIDES_CLOUDTASKS: `${control}/` }),
     CLOUDSDK_AUTH_DISABLE_CREDENTIALS: 'true',
@@ -44,7 +44,7 @@ export const exportLines = (environment: Readonly<Record<string, string>>): read
 
 const temporaryOf = (file: string): string => `${file}.${process.pid}.tmp`;
 
-/** Throws an error that names the file if `writeWhole` could not write it as things are; leaves everything as it is. */
+/** Throws an error that names the file if `writeWhole` could not write it. Leaves the file unchanged. */
 export function assertWritable(file: string): void {
   const temporary = temporaryOf(file);
   try {

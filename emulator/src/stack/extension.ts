@@ -6,21 +6,24 @@ import type { Looks } from './looks.ts';
 import type { SavedStack } from './saved-stack.ts';
 import type { Stack } from './stack-types.ts';
 
-/** What lives beside the servers and on their clock. */
+/** Programs that run alongside the servers and share their clock. */
 export type Extension = Readonly<{
-  /** Shown beside the stack's own. */
+  /** Added to the stack's own addresses. */
   addresses: object;
-  /** Added to what is saved. */
+  /** Added to the saved state. */
   saved: object;
-  /** Makes what is to be loaded fit. */
+  /** Adapts a saved state to this stack before it is loaded. */
   adopt(saved: SavedStack): SavedStack;
-  /** Why nothing can be saved, loaded or reset, if so. */
+  /** If set, the reason why the state cannot be saved, loaded or reset. */
   unsavable?: string;
-  /** Variables that the desk needs and that no description may hold. */
+  /** Variables that Desk needs but that must not appear in the deployment description. */
   secrets?: Readonly<Record<string, string>>;
-  /** Loads the pages of the control address. */
+  /** Loads Desk, whose pages are served on the control address. */
   desk?: () => Promise<OpenDesk>;
-  /** Called when the servers and the control API listen; what it starts it adds to `closers` at once. */
+  /**
+   * Called once the servers and the control API are listening. It must add each resource to `closers` as soon as it
+   * starts that resource.
+   */
   start(
     addresses: Stack['addresses'],
     closers: Closers,
@@ -29,18 +32,18 @@ export type Extension = Readonly<{
   ): Promise<Extended>;
 }>;
 
-/** What the servers hold, and the time of the stack. */
+/** Read-only access to the servers' state and the stack's time. */
 export type Sight = Readonly<{ looks: Looks; now(): number }>;
 
 export type Extended = Readonly<{
-  /** Its own paths of the control API. */
+  /** Handles the extension's own routes of the control API. */
   handle: RestHandler;
-  /** Requests that it has sent and that are not answered. */
+  /** Counts the extension's requests that are waiting for a response. */
   inFlight(): number;
-  /** Awaited at the end of each move of the clock. */
+  /** Awaited at the end of each clock move. */
   afterMove(): Promise<void>;
-  /** Awaited when a state has been loaded at the start. */
+  /** Awaited after an initial state is loaded during startup. */
   afterLoad(): Promise<void>;
-  /** Whether none of its programs still works on a request, be its sender there or not. */
+  /** Whether the extension's programs have no unfinished requests, counting requests whose sender has disconnected. */
   isIdle(): Promise<boolean>;
 }>;

@@ -61,7 +61,7 @@ export async function runInForeground(
   return problems.length > 0 ? code || 1 : code;
 }
 
-/** Returns the error messages. */
+/** Runs every step, even if some fail, and returns the error messages. */
 async function attemptAll(steps: Started['shutdown']): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const step of steps) {

@@ -1,4 +1,4 @@
-/** What a web page that is open on the machine can do to the stack: nothing, at any of its ports. */
+/** Tests that a web page that is open on this machine cannot use any of the stack's ports. */
 import assert from 'node:assert/strict';
 import { createServer, type IncomingHttpHeaders, request } from 'node:http';
 import { connect } from 'node:net';
@@ -18,7 +18,7 @@ after(() => toolkit?.close());
 
 type Answer = Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>;
 
-/** With exactly these headers, which `fetch` would not set. */
+/** Sends a request with exactly these headers, some of which `fetch` does not allow. */
 function send(url: string, method: string, headers: Record<string, string>, body = ''): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const sent = request(url, { method, headers, agent: false }, (response) => {
@@ -32,7 +32,7 @@ function send(url: string, method: string, headers: Record<string, string>, body
   });
 }
 
-/** A request of each kind to each HTTP server of the stack: what a page would want to send. */
+/** Returns the requests that a malicious page might send to each of the stack's HTTP servers. */
 function requests(): readonly (readonly [url: string, method: string, body: string])[] {
   const { control, functions, republisher, project, pubsub, firestore, tasks } = toolkit.addresses;
   const queue = `${control}/v2/projects/${project}/locations/us-central1/queues/delay-queue/tasks`;
@@ -83,7 +83,7 @@ const FOREIGN: Readonly<Record<string, (port: string) => Record<string, string>>
 };
 
 for (const [what, headersOf] of Object.entries(FOREIGN)) {
-  test(`refuses ${what} at every port`, async () => {
+  test(`every port returns 403 for ${what}`, async () => {
     for (const [url, method, body] of requests()) {
       const headers = { 'content-type': 'text/plain', ...headersOf(portOf(url)) };
       const answer = await send(url, method, headers, body);
@@ -94,14 +94,14 @@ for (const [what, headersOf] of Object.entries(FOREIGN)) {
   });
 }
 
-test('answers no preflight of a page', async () => {
+test('every port returns 403 for a CORS preflight from another site', async () => {
   for (const [url] of requests()) {
     const headers = { origin: 'https://evil.example', 'access-control-request-method': 'POST' };
     assert.equal((await send(url, 'OPTIONS', headers)).status, 403);
   }
 });
 
-test('answers programs, and what the user types, by every name of this machine', async () => {
+test('requests from programs and from the address bar are accepted for every loopback host name', async () => {
   const port = portOf(toolkit.addresses.control);
   for (const host of [
     `127.0.0.1:${port}`,
@@ -120,7 +120,7 @@ test('answers programs, and what the user types, by every name of this machine',
   }
 });
 
-test('a request with a body that never ends is refused at once', async () => {
+test('a request with a foreign Host gets 403 before its body has arrived', async () => {
   const { port } = new URL(toolkit.addresses.control);
   const socket = connect(Number(port), '127.0.0.1');
   const answer = new Promise<string>((resolve) => socket.once('data', (data) => resolve(String(data))));
@@ -129,7 +129,7 @@ test('a request with a body that never ends is refused at once', async () => {
   socket.destroy();
 });
 
-test('sends tasks and pushes to other machines only where that is configured', async (t) => {
+test('tasks and pushes reach non-loopback addresses only with remoteTargets', async (t) => {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const other = addresses.find(({ family, internal }) => family === 'IPv4' && !internal)?.address;
   if (other === undefined) return t.skip('this machine has no address but its loopback ones');
@@ -139,7 +139,7 @@ test('sends tasks and pushes to other machines only where that is configured', a
       arrived.push(incoming.url ?? '');
       incoming.resume().once('end', () => response.writeHead(204).end());
     });
-    // An address of this very machine that is none of its loopback ones.
+    // The target listens on one of this machine's own non-loopback addresses.
     await new Promise<void>((resolve) => target.listen(0, other, resolve));
     const url = `http://${other}:${(target.address() as AddressInfo).port}`;
     const lines: string[] = [];
@@ -171,7 +171,7 @@ test('sends tasks and pushes to other machines only where that is configured', a
       () => `both arrive, or both are refused: ${arrived.join(', ')}\n${lines.join('\n')}`,
     );
     if (remoteTargets) {
-      // A push that was not answered in time may have come again.
+      // A push that timed out may have been redelivered.
       assert.deepEqual([...new Set(arrived)].toSorted(), ['/push', '/task']);
       assert.equal(refused('pubsub') || refused('tasks'), false, lines.join('\n'));
     } else {

@@ -33,7 +33,7 @@ async function ask(method: string, path: string, body?: object): Promise<readonl
   return [response.status, await response.text()];
 }
 
-test('a seed makes the same on Google’s emulators', options, async (t) => {
+test('a seed creates its topics, subscriptions and documents on Google’s emulators', options, async (t) => {
   assert.ok(stack !== undefined);
   const firestore = new Firestore({ projectId: 'demo-project', host: stack.addresses.firestore, ssl: false });
   t.after(() => firestore.terminate());
@@ -47,30 +47,34 @@ test('a seed makes the same on Google’s emulators', options, async (t) => {
   assert.deepEqual([sent, pulled.includes('"AA=="')], [200, true]);
 });
 
-test('what they cannot do is refused with one line, and the rest goes on', options, async () => {
-  const fail = (service: string, method: string): object => ({
-    rules: [{ service, method, action: { type: 'fail', code: 'UNAVAILABLE' } }],
-  });
-  for (const [method, path, body] of [
-    ['POST', '/clock/advance', { by: '1s' }],
-    ['POST', '/clock/run-until-idle', {}],
-    ['POST', '/clock/freeze', undefined],
-    ['POST', '/reset', undefined],
-    ['GET', '/save', undefined],
-    ['POST', '/load', {}],
-    ['POST', '/faults', fail('pubsub', 'Publish')],
-  ] as const) {
-    const [status, text] = await ask(method, path, body);
-    assert.equal(status, 501, path);
-    assert.match(text, /^\{"error":"[^\n]+"\}\n$/);
-  }
-  assert.equal((await ask('POST', '/faults', fail('tasks', 'CreateTask')))[0], 200);
-  assert.equal((await ask('GET', '/clock'))[0], 200);
-  assert.match((await ask('GET', '/state'))[1], /"pubsub":\{"external":true\}/);
-});
+test(
+  'with Google’s emulators, clock moves, save, load, reset and Pub/Sub faults return 501',
+  options,
+  async () => {
+    const fail = (service: string, method: string): object => ({
+      rules: [{ service, method, action: { type: 'fail', code: 'UNAVAILABLE' } }],
+    });
+    for (const [method, path, body] of [
+      ['POST', '/clock/advance', { by: '1s' }],
+      ['POST', '/clock/run-until-idle', {}],
+      ['POST', '/clock/freeze', undefined],
+      ['POST', '/reset', undefined],
+      ['GET', '/save', undefined],
+      ['POST', '/load', {}],
+      ['POST', '/faults', fail('pubsub', 'Publish')],
+    ] as const) {
+      const [status, text] = await ask(method, path, body);
+      assert.equal(status, 501, path);
+      assert.match(text, /^\{"error":"[^\n]+"\}\n$/);
+    }
+    assert.equal((await ask('POST', '/faults', fail('tasks', 'CreateTask')))[0], 200);
+    assert.equal((await ask('GET', '/clock'))[0], 200);
+    assert.match((await ask('GET', '/state'))[1], /"pubsub":\{"external":true\}/);
+  },
+);
 
 test(
-  'SIGKILL leaves none of their processes, and neither does a start that fails half-way',
+  'with --official, SIGKILL frees all ports, and a port conflict fails the startup',
   options,
   async (t) => {
     const killed = run(t, ['--json', '--official', '--services', 'pubsub', '--port-base', '0']);
@@ -86,7 +90,7 @@ test(
   },
 );
 
-test('an emulator that runs already is used, and left running', options, async (t) => {
+test('--external uses a running emulator and leaves it running after shutdown', options, async (t) => {
   const pubsub = await startOfficialPubsub();
   t.after(() => pubsub.close());
   const args = ['--json', '--external', '--services', 'pubsub,tasks', '--port-base', '0'];

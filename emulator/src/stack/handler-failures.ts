@@ -8,9 +8,9 @@ import type { PubsubLook } from '../pubsub/look.ts';
 type Failure = Readonly<{ code: string; error: string }>;
 
 type HandlerFailures = Readonly<{
-  /** Returns false if the body is not a failure. */
+  /** Records a failure. Returns false if the body is not a valid failure report. */
   add(body: Buffer): boolean;
-  /** Oldest message first. */
+  /** Returns the consumer's failing messages, oldest first. */
   of(consumer: string, subscriptions: readonly string[]): readonly object[];
 }>;
 

@@ -14,9 +14,12 @@ import type { Stack } from './stack-types.ts';
 
 export type Holding = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
   Readonly<{
-    /** What the stack holds now, with no message in it, is what its programs find while they come to an end. */
+    /**
+     * Records the current state, which has no messages yet, as the empty state. The programs see it while they finish
+     * their requests.
+     */
     atRest(): void;
-    /** What the stack holds now is what a reset brings back. */
+    /** Records the current state as the state that a reset restores. */
     ready(): void;
   }>;
 
@@ -26,14 +29,14 @@ export type HoldingPorts = Readonly<{
   faults: Pick<Faults, 'clear' | 'up'>;
   /** See extension.ts. */
   extension: Pick<Extension, 'saved' | 'adopt' | 'unsavable'> | undefined;
-  /** Requests that the stack has sent and that are not answered. */
+  /** Counts the stack's requests that are waiting for a response. */
   inFlight: () => number;
-  /** Whether none of the stack's programs still works on a request. */
+  /** Whether the stack's programs have no unfinished requests. */
   isIdle: () => Promise<boolean>;
   log: (line: string) => void;
 }>;
 
-/** Longer than a function's calls take to fail and be tried again once, on a machine that is far too busy. */
+/** Long enough for a function's calls to fail and be retried once, even on an overloaded machine. */
 const IDLE_LIMIT_MS = 60_000;
 const LOOK_EVERY_MS = 5;
 
@@ -56,7 +59,7 @@ export function holding(ports: HoldingPorts): Holding {
 
   const isClean = async (): Promise<boolean> => (await isIdle()) && inFlight() === 0;
 
-  /** Takes away what the programs work on, so that they come to an end soon, and waits for that. */
+  /** Repeatedly clears the servers' state until the programs have no request in progress. */
   async function drain(standard: SavedStack): Promise<void> {
     const end = performance.now() + IDLE_LIMIT_MS;
     do {
@@ -69,7 +72,10 @@ export function holding(ports: HoldingPorts): Holding {
   }
 
   let replacing: Promise<unknown> = Promise.resolve();
-  /** One after the other, so that a long load does not undo a later reset. What `saved` lacks is as in `standard`. */
+  /**
+   * Replacements run one at a time, so that a long load cannot undo a later reset. A service that is missing from
+   * `saved` gets its state from `standard`.
+   */
   function replace(saved: SavedStack, standard: SavedStack): Promise<void> {
     const replaced = replacing.then(async () => {
       const apply = await prepareAll(holders, movable, { ...standard, ...saved });
@@ -99,7 +105,7 @@ export function holding(ports: HoldingPorts): Holding {
       const standard = assertPossible('reset');
       faults.clear();
       await replace(baseline ?? standard, standard);
-      // With this state, not with the one before.
+      // End outages after the replacement, so that the services come back with the new state.
       await faults.up();
       movable.resume();
     },

@@ -1,4 +1,7 @@
-/** Reads the files that the command line names. Each function throws an OptionError that names the file and the place. */
+/**
+ * Reads the files named on the command line. Each function throws an OptionError that gives the file and the location
+ * of the mistake.
+ */
 import { resolve } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { createFaults } from '../faults/index.ts';
@@ -51,7 +54,7 @@ export const readIndexes = (file: string): object =>
 export const readFaults = (file: string): unknown =>
   asOption(() => checked(parseYamlOrJson(textOf(file), file), file, (plan) => createFaults().set(plan)));
 
-/** Where the user was: npm runs a script in the folder of its package. */
+/** Resolves a path against the user's original directory, because npm runs a script in its package's folder. */
 export const pathOf = (file: string): string => resolve(process.env['INIT_CWD'] ?? '.', file);
 
 const textOf = (file: string): string => readText(pathOf(file), { name: file });
@@ -61,7 +64,10 @@ function valueOf({ value }: Document, file: string): unknown {
   return value;
 }
 
-/** The errors of `check` start with a path such as `rules[0].service`, to which this adds the line. */
+/**
+ * Validates the document's value. Errors from `check` start with a path such as `rules[0].service`, and this function
+ * adds the line number.
+ */
 function checked(document: Document, file: string, check: (value: unknown) => unknown): unknown {
   const value = valueOf(document, file);
   try {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { listens } from './child.ts';
 import { startToolkit } from './toolkit.ts';
 
-test('isolated functions die one by one', async (t) => {
+test('with isolate, killing one function leaves the other functions running', async (t) => {
   const toolkit = await startToolkit({ isolate: true });
   t.after(() => toolkit.close());
   const { dedup, fifo } = toolkit.addresses.functions;

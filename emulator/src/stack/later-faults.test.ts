@@ -1,6 +1,6 @@
 /**
- * Delayed delivery while things go wrong, over real processes and sockets: nothing is lost or early, repeats have one
- * `dedupId`, and where a store is behind there is no second effect.
+ * Tests delayed delivery under injected faults, with real processes and sockets. No message may be lost or early.
+ * Duplicates must share one `dedupId`, and a route with deduplication must not produce any.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -23,13 +23,15 @@ after(() => stack?.close());
 
 type Rule = Readonly<{ service: string; method: string; nth?: readonly number[]; action: object }>;
 type Case = Readonly<{
-  /** While the message is scheduled. */
+  /** The faults that apply while the message is being scheduled. */
   early?: readonly Rule[];
-  /** While it is published. `Publish` is about the topic that the republisher publishes to. */
+  /**
+   * The faults that apply when the message is due. `Publish` rules target the topic that the republisher publishes to.
+   */
   late?: readonly Rule[];
   /**
-   * What may come twice, under one `dedupId`, where no store is behind: a message without an entry in the ledger, whose
-   * task ran twice; or any message, because the publish itself was made twice.
+   * Which messages may arrive twice, with the same `dedupId`, on a route without deduplication. `plain` means messages
+   * without a ledger entry, whose task ran twice. `any` means all messages, because the publish itself was repeated.
    */
   repeats?: 'plain' | 'any';
 }>;
@@ -75,7 +77,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Messages and where the republisher publishes them. */
+/** The message variants, with the topic (`back`) that the republisher publishes each to. */
 const ROUTES = [
   { name: 'delay', route: 'delay', back: 'delay-out', attributes: {} },
   { name: 'delay, by key', route: 'delay', back: 'delay-out', attributes: { scheduleKey: 'k' } },
@@ -83,7 +85,10 @@ const ROUTES = [
 ] as const;
 type Route = (typeof ROUTES)[number];
 
-/** Moves on until the tasks are gone, and a minute more: longer than the lease of a run that died. */
+/**
+ * Advances the clock until no tasks remain, then by another minute so that the lease of a dead run expires. Returns the
+ * messages that arrived.
+ */
 async function ended(out: string): Promise<readonly Arrived[]> {
   const all: Arrived[] = [];
   for (let turn = 0; turn < 60 && held().tasks.pending > 0; turn += 1) {
@@ -122,7 +127,7 @@ for (const each of ROUTES) {
   const out = `${each.route}-out-sub`;
 
   for (const [name, { early = [], late = [], repeats }] of Object.entries(CASES)) {
-    test(`${each.name}: ${name}`, async () => {
+    test(`${each.name} delivers on time despite a fault (${name})`, async () => {
       stack.faults.set({ rules: early });
       const dueMs = await scheduled(each);
       await stack.clock.advance(dueMs - stack.clock.now() - 1);
@@ -141,8 +146,8 @@ for (const each of ROUTES) {
   }
 }
 
-test('the functions are killed between the tasks and their answers', async () => {
-  // Of every call: so the functions are still at it.
+test('delayed messages arrive once if the functions are killed right after creating their tasks', async () => {
+  // Lose every reply, so that the functions are still retrying when they are killed.
   stack.faults.set({
     rules: [{ service: 'tasks', method: 'CreateTask', action: { type: 'lose-reply' } }],
   });

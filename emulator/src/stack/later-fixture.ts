@@ -1,4 +1,4 @@
-/** For tests of delayed delivery through the whole toolkit: what goes in and comes out, on a clock that is frozen. */
+/** Helpers that publish and pull messages in tests of delayed delivery through the whole toolkit, on a frozen clock. */
 import assert from 'node:assert/strict';
 import type { Toolkit } from './toolkit.ts';
 
@@ -6,7 +6,7 @@ type Sent = Readonly<{ data?: Buffer; attributes?: Record<string, string> }>;
 export type Arrived = Readonly<{
   data: Buffer;
   attributes: Readonly<Record<string, string>>;
-  /** When it was published where it arrived, milliseconds by the stack's clock. */
+  /** The publish time on the output topic, in milliseconds on the stack's clock. */
   atMs: number;
 }>;
 
@@ -36,7 +36,7 @@ export function laterFixture(stack: () => Toolkit) {
   };
   return {
     post,
-    /** Publishes, and moves the clock by `thenMs`: when this resolves, the function has answered. */
+    /** Publishes a message and advances the clock by `thenMs`, which waits for the function to respond. */
     publish: async (
       topic: string,
       { data = Buffer.from('x'), attributes = {} }: Sent,
@@ -46,9 +46,9 @@ export function laterFixture(stack: () => Toolkit) {
       await post(`v1/projects/PROJECT/topics/${topic}:publish`, { messages: [message] });
       if (thenMs > 0) await stack().clock.advance(thenMs);
     },
-    /** What has come out, and is acknowledged thereby. */
+    /** Pulls and acknowledges the messages that have arrived. */
     pulled,
-    /** Takes all that waits out of the queue. */
+    /** Deletes all pending tasks from the delay queue. */
     purge: () => post('v2/projects/PROJECT/locations/us-central1/queues/delay-queue:purge', {}),
     held: () =>
       stack().state() as unknown as Readonly<{

@@ -1,4 +1,7 @@
-/** Later where Redis keeps the claims: schedules and payloads are in Firestore all the same, under the run's own prefix. */
+/**
+ * Tests delayed delivery with claims in Redis. Schedules and payloads are still stored in Firestore, under the run's
+ * own prefix.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -45,7 +48,7 @@ after(async () => {
 
 for (const route of ['delay', 'pipeline']) {
   test(
-    `${route}: a large message of a key replaces a small one, and the republisher finds both entry and payload`,
+    `${route}: with Redis claims, a large message replaces a small message with the same scheduleKey`,
     options,
     async () => {
       const data = Buffer.alloc(300_000, 0xfe);

@@ -1,6 +1,6 @@
 /**
- * Later with a ledger and a payload store through the whole toolkit: Firestore refuses a query whose index the deployed
- * database would not have, and removes what has expired as the deployed policies do.
+ * Tests delayed delivery with a ledger and a payload store through the whole toolkit. Firestore enforces the deployed
+ * indexes and applies the deployed TTL policies.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -10,7 +10,7 @@ import { startToolkit, type Toolkit } from './toolkit.ts';
 
 const [SECOND_MS, MINUTE_MS, DAY_MS] = [1_000, 60_000, 86_400_000];
 
-/** The indexes of each collection group, and nothing else: see docs/reference.md. */
+/** The complete list of indexes for each collection group. See docs/reference.md. */
 const INDEXED = {
   'pubsub-guarantees-claims': [],
   'pubsub-guarantees-order-streams': ['readyAt', 'waitingSince', 'blocked.at'],
@@ -55,10 +55,10 @@ for (const route of ['delay', 'pipeline']) {
   const send = (text: string, attributes: Record<string, string>): Promise<void> =>
     publish(`${route}-in`, { data: Buffer.from(text), attributes });
 
-  test(`${route}: a later message of a key replaces the former, and comes once, when it is due`, async () => {
+  test(`${route}: a newer message with the same scheduleKey replaces the older and arrives once when due`, async () => {
     await send('old', { scheduleKey: 'dinner', delay: '60' });
     await send('new', { scheduleKey: 'dinner', delay: '120' });
-    // A second has passed since.
+    // Publishing has already advanced the clock by one second.
     await stack.clock.advance(119 * SECOND_MS - 1);
     assert.deepEqual(await texts(out), []);
     await stack.clock.advance(1);
@@ -67,7 +67,7 @@ for (const route of ['delay', 'pipeline']) {
     assert.deepEqual(await texts(out), []);
   });
 
-  test(`${route}: what is withdrawn never comes, and its key is free for what is newer`, async () => {
+  test(`${route}: a cancelled schedule is never delivered, and its scheduleKey can be reused`, async () => {
     await send('withdrawn', { scheduleKey: 'train', delay: '60' });
     await send('', { scheduleKey: 'train', cancel: 'true' });
     await stack.clock.advance(DAY_MS);
@@ -76,7 +76,7 @@ for (const route of ['delay', 'pipeline']) {
     assert.deepEqual(await texts(out), ['anew']);
   });
 
-  test(`${route}: three million bytes arrive byte for byte when they are due, with a key and without`, async () => {
+  test(`${route}: a 3 MB message arrives unchanged when due, with or without a scheduleKey`, async () => {
     const data = randomBytes(3_000_000);
     for (const attributes of [{ delay: '60' }, { delay: '60', scheduleKey: 'film' }]) {
       const before = stack.clock.now();
@@ -90,21 +90,22 @@ for (const route of ['delay', 'pipeline']) {
     }
   });
 
-  test(`${route}: a task that is purged comes back by the sweep`, async () => {
+  test(`${route}: the sweep recreates a schedule's task after the queue is purged`, async () => {
     await send('purged', { scheduleKey: 'lost', delay: '60' });
     await purge();
     await stack.clock.advance(5 * MINUTE_MS);
     assert.deepEqual(await texts(out), []);
-    // Lost ten minutes after its due time; the sweep of one move gives it a task, which the next one runs.
+    // A schedule counts as lost ten minutes after its due time. The sweep in the first move creates a task, and the
+    // second move runs it.
     await stack.clock.advance(10 * MINUTE_MS);
     await stack.clock.advance(SECOND_MS);
     assert.deepEqual(await texts(out), ['purged']);
   });
 }
 
-test('no sweep has failed, no query lacked an index, and after the retention nothing is left', async () => {
+test('the earlier tests caused no sweep or index errors, and their data expires after the retention', async () => {
   assert.deepEqual(
-    // A store that did not answer in time is no failed sweep: the next one looks again.
+    // A store timeout does not count as a failed sweep, because the next sweep retries.
     lines.filter(
       (line) =>
         /\[sweep\]|FAILED_PRECONDITION|needs an index/.test(line) &&
@@ -114,11 +115,11 @@ test('no sweep has failed, no query lacked an index, and after the retention not
   );
   assert.ok(held().firestore.documents > 0);
   await stack.clock.advance(64 * DAY_MS);
-  // How far the relay of the outbox has looked stays.
+  // One document remains: the outbox relay's scan position.
   assert.deepEqual([held().firestore.documents, held().tasks.pending], [1, 0]);
 });
 
-test('0, 1 s, 29, 30, 31 and 90 days and ten years: each comes once, when it is due, in the expected number of tasks', async () => {
+test('delays from 0 s to ten years each arrive once, on time, using the expected number of tasks', async () => {
   const days = [0, 1 / 86_400, 29, 30, 31, 90, 3_650];
   const seconds = days.map((count) => Math.round(count * 86_400));
   const { dispatched } = held().tasks;
@@ -139,7 +140,7 @@ test('0, 1 s, 29, 30, 31 and 90 days and ten years: each comes once, when it is 
       `${delay} s`,
     );
   }
-  // 29.5 days at most from task to task.
+  // Each hop covers at most 29.5 days.
   const tasks = seconds.map((delay) => Math.ceil(delay / (29.5 * 86_400)));
   assert.equal(
     held().tasks.dispatched - dispatched,

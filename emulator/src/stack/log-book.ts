@@ -1,12 +1,12 @@
 /** Keeps the latest 1,000 log lines for Desk. */
 import { type LogLine, readLogLine } from './log-line.ts';
 
-/** `timeMs`: by the stack's clock, milliseconds since the epoch. */
+/** `timeMs` is in milliseconds since the epoch, on the stack's clock. */
 export type LoggedLine = LogLine & Readonly<{ sequence: number; timeMs: number }>;
 
 export type LogBook = Readonly<{
   add(line: string): void;
-  /** The latest comes first. */
+  /** Returns the lines, newest first. */
   lines(): readonly LoggedLine[];
 }>;
 
@@ -21,7 +21,7 @@ export function logBook(now: () => number): LogBook {
       kept.push({ sequence, timeMs: now(), line });
       if (kept.length >= 2 * MOST) kept = kept.slice(-MOST);
     },
-    // Read as they are looked at: most are never.
+    // Parse the lines lazily, because most of them are never viewed.
     lines: () =>
       kept
         .slice(-MOST)

@@ -7,7 +7,7 @@ const line = (entry: object): string => `[dedup] ${JSON.stringify(entry)}`;
 const done = (reason: string): string =>
   line({ severity: 'DEBUG', message: 'done', messageId: '12', outcome: 'ack', reason, dedupId: 'order-1' });
 
-test('a duplicate, a held and a stale message are told in words, and a handled one is not', () => {
+test('debug lines about duplicate, held and stale messages are shown, but other debug lines are hidden', () => {
   assert.deepEqual(
     ['duplicate', 'held', 'stale', 'handled', 'scheduled'].map((reason) => isTold(done(reason))),
     [true, true, true, false, false],
@@ -27,12 +27,12 @@ test('a duplicate, a held and a stale message are told in words, and a handled o
   );
 });
 
-test('a text that quotes a reason is no outcome', () => {
+test('a debug line is hidden even if one of its field values contains a quoted outcome reason', () => {
   const quoting = line({ severity: 'DEBUG', message: 'done', reason: 'handled', dedupId: '"reason":"held"' });
   assert.equal(isTold(quoting), false);
 });
 
-test('a warning has its severity, its text and its fields, and none for machines', () => {
+test("readLogLine keeps a warning's severity, text and fields but drops Cloud Logging labels", () => {
   const entry = {
     severity: 'WARNING',
     message: 'not done: asked for another delivery',
@@ -50,7 +50,7 @@ test('a warning has its severity, its text and its fields, and none for machines
   });
 });
 
-test('a line that is no entry is shown as it came, from its program or the stack', () => {
+test('readLogLine shows a line that is not a JSON entry unchanged, with its source', () => {
   assert.deepEqual(readLogLine('[saga] (node:1) a warning'), {
     source: 'saga',
     severity: 'info',
@@ -60,17 +60,17 @@ test('a line that is no entry is shown as it came, from its program or the stack
   assert.deepEqual(readLogLine('[fifo] [1,2]').text, '[1,2]');
 });
 
-test('what moves a cursor, colours a terminal or turns the direction of writing is written out', () => {
+test('readLogLine escapes terminal control characters and bidirectional overrides', () => {
   const { text } = readLogLine(line({ severity: 'INFO', message: '\u001b[2J\u202Ea\u0007\nb' }));
   assert.equal(text, String.raw`\u001b[2J\u202ea\u0007\u000ab`);
   assert.equal(readLogLine('raw \u001b[31m').text, String.raw`raw \u001b[31m`);
 });
 
-test('a line has an end', () => {
+test('readLogLine truncates a very long line', () => {
   assert.ok(readLogLine('x'.repeat(100_000)).text.length < 2_100);
 });
 
-test('the terminal has the time of the stack, the program and how bad it is', () => {
+test("terminalLine shows the stack's time, the source and the severity", () => {
   const nowMs = Date.UTC(2030, 0, 31, 8);
   assert.equal(
     terminalLine(line({ severity: 'ERROR', message: 'the sweep failed' }), nowMs),
@@ -78,7 +78,7 @@ test('the terminal has the time of the stack, the program and how bad it is', ()
   );
 });
 
-test('the book has the latest thousand lines, the latest first, at the times at which they came', () => {
+test('the log buffer keeps the latest 1,000 lines, newest first, with their arrival times', () => {
   let nowMs = 0;
   const book = logBook(() => nowMs);
   for (; nowMs < 2_500; nowMs += 1) book.add(`line ${nowMs}`);

@@ -8,7 +8,7 @@ import { decodeJson } from '../input/index.js';
 type Severity = 'info' | 'warning' | 'error';
 
 export type LogLine = Readonly<{
-  /** The program or server. */
+  /** The program or server that wrote the line. */
   source: string;
   severity: Severity;
   text: string;
@@ -22,11 +22,16 @@ const OUTCOMES: Readonly<Record<string, string>> = {
   held: 'held: waiting for an earlier message',
   stale: 'stale: acknowledged without running the handler',
 };
-/** Beside the text: who wrote it, and what is for machines. */
+/**
+ * Fields that are not printed as name=value pairs, because they are shown elsewhere in the line or are only for
+ * machines.
+ */
 const LEFT_OUT = new Set(['severity', 'message', 'outcome', 'stack_trace', 'messageId']);
 const LONGEST = 2_000;
 
-/** Whether a line is for a person: not those for debugging, but for the messages that needed no run or wait. */
+/**
+ * Whether to show a line to the user. Debug lines are hidden, unless they report a message that was skipped or held.
+ */
 export function isTold(line: string): boolean {
   const begin = line.indexOf(DEBUG);
   if (begin < 0) return true;
@@ -59,7 +64,7 @@ export function readLogLine(line: string): LogLine {
   };
 }
 
-/** As the terminal shows it: the time in UTC, the program, how bad it is where it is, the text. */
+/** Formats a line for the terminal: the UTC time, the source, the severity (unless it is info) and the text. */
 export function terminalLine(line: string, nowMs: number, sourceWidth = 11): string {
   const { source, severity, text } = readLogLine(line);
   const bad = severity === 'info' ? '' : `${severity.toUpperCase()}  `;

@@ -3,5 +3,5 @@ import type { TasksLook } from '../cloud-tasks/look.ts';
 import type { FirestoreLook } from '../firestore/look.ts';
 import type { PubsubLook } from '../pubsub/look.ts';
 
-/** Absent: a service that does not run, or that is not this package's. */
+/** A view is absent if its service is not running or runs on an external emulator. */
 export type Looks = Readonly<{ pubsub?: PubsubLook; tasks?: TasksLook; firestore?: FirestoreLook }>;

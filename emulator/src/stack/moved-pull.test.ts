@@ -1,6 +1,6 @@
 /**
- * Pull subscribers on a clock that is moved: Google's own client, with its own batching of acknowledgements, beside the
- * moves. What Google's Python and Go clients see of the same is in emulator/polyglot.
+ * Tests pull subscribers during clock moves, using Google's Node client with its own ack batching. The same cases for
+ * Google's Python and Go clients are in emulator/polyglot.
  */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
@@ -48,7 +48,7 @@ afterEach(async () => {
   for (const end of close) await end();
 });
 
-/** Hands each arrival to `settle`. Resolves when the stream is open. */
+/** Subscribes and passes each message to `settle`. Resolves when the stream is open. */
 async function subscribe(settle: (message: Message) => void): Promise<void> {
   const subscription = pubsub.subscription('billing');
   subscription.on('message', (message: Message) => {
@@ -56,7 +56,7 @@ async function subscribe(settle: (message: Message) => void): Promise<void> {
     settle(message);
   });
   close.unshift(() => subscription.close());
-  // The stream takes messages as soon as one comes through it.
+  // Send a probe message. When it arrives, the stream is open.
   await publish(1);
   await until(() => arrivals.length === 1 && outstanding() === 0);
   arrivals.length = 0;
@@ -69,7 +69,7 @@ async function publish(count: number): Promise<void> {
   );
 }
 
-/** Tasks that publish a message each, at their times on the stack's clock: `ms` from now. */
+/** Creates one task per delay. Each task publishes a message that many milliseconds from now on the stack's clock. */
 async function publishLater(...delaysMs: readonly number[]): Promise<void> {
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     request.resume().once('end', () => {
@@ -102,7 +102,7 @@ async function deadLetters(): Promise<number> {
   return ((await response.json()) as { receivedMessages?: object[] }).receivedMessages?.length ?? 0;
 }
 
-/** Each once, each at its first attempt, nothing left, nothing dead-lettered. */
+/** Asserts that each message arrived once, on its first attempt, and that none is outstanding or dead-lettered. */
 async function assertEachOnce(count: number): Promise<void> {
   await until(() => arrivals.length >= count && outstanding() === 0);
   assert.deepEqual([arrivals.length, new Set(arrivals.map(({ id }) => id)).size], [count, count]);
@@ -110,28 +110,28 @@ async function assertEachOnce(count: number): Promise<void> {
   assert.equal(await deadLetters(), 0);
 }
 
-test('what is acknowledged at once arrives once, published just before a move of 45 days', async () => {
+test('promptly acked messages arrive once if they are published just before a 45-day clock move', async () => {
   await subscribe((message) => message.ack());
   await publish(600);
   await stack.clock.advance(45 * DAY_MS);
   await assertEachOnce(600);
 });
 
-test('what is acknowledged at once arrives once, published by tasks during a move', async () => {
+test('promptly acked messages arrive once if tasks publish them during a clock move', async () => {
   await subscribe((message) => message.ack());
   await publishLater(...Array.from({ length: 20 }, (_, n) => DAY_MS + n * 7 * MINUTE_MS));
   await stack.clock.advance(45 * DAY_MS);
   await assertEachOnce(20);
 });
 
-test('what is acknowledged at once arrives once under many short moves', async () => {
+test('promptly acked messages arrive once during many short clock moves', async () => {
   await subscribe((message) => message.ack());
   await publishLater(...Array.from({ length: 40 }, (_, n) => n * 15 * SECOND_MS));
   for (let move = 0; move < 60; move += 1) await stack.clock.advance(11 * SECOND_MS);
   await assertEachOnce(40);
 });
 
-test('a nack on its way counts as an attempt, and the message comes after its backoff, in the same move', async () => {
+test('a nack during a clock move counts as an attempt and is redelivered within the same move', async () => {
   let first = true;
   await subscribe((message) => {
     if (first || message.deliveryAttempt === 3) message.ack();
@@ -149,7 +149,7 @@ test('a nack on its way counts as an attempt, and the message comes after its ba
   assert.equal(await deadLetters(), 0);
 });
 
-test('a subscriber slower than the stack waits gets the message again, and no attempt is counted', async () => {
+test('a subscriber that misses the grace period gets a redelivery that does not count as an attempt', async () => {
   const held: Message[] = [];
   let first = true;
   await subscribe((message) => {
@@ -163,7 +163,7 @@ test('a subscriber slower than the stack waits gets the message again, and no at
     for (let move = 0; move < 7; move += 1) await stack.clock.advance((45 * DAY_MS) / 7);
   });
   assert.ok(turns < 60_000, `the moves waited for ${turns} turns`);
-  // Once in each move, and not at each of its deadlines.
+  // A message is redelivered at most once per move, not at every ack deadline.
   assert.ok(arrivals.length <= 3 * 8, `${arrivals.length} arrivals`);
   assert.ok(arrivals.length > 3, 'no message was delivered again');
   assert.deepEqual([...new Set(arrivals.map(({ deliveryAttempt }) => deliveryAttempt))], [1]);

@@ -5,11 +5,11 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import { until } from '../until.ts';
 import { startToolkit } from './toolkit.ts';
 
-/** 600 in `npm run test:deep`: each message is a step of the move. */
+/** The count is 600 in `npm run test:deep`. Each message adds a step to the clock move. */
 const COUNT = Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5);
 const DAY_MS = 86_400_000;
 
-test(`${COUNT} messages with a delay of 40 days arrive once each in a move of 45 days`, async (t) => {
+test(`${COUNT} messages with a 40-day delay each arrive once during a 45-day clock move`, async (t) => {
   process.env['METADATA_SERVER_DETECTION'] = 'none';
   const toolkit = await startToolkit({ swept: ['delay'] });
   const pubsub = new PubSub({ apiEndpoint: toolkit.addresses.pubsub, projectId: toolkit.addresses.project });

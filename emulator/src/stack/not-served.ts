@@ -9,9 +9,9 @@ import type { Servers } from './servers.ts';
 import { type Service, SERVICES, TITLE } from './services.ts';
 
 export type NotServed = Readonly<{
-  /** Undefined for a path of none of the services. */
+  /** Returns undefined if the path belongs to none of the services. */
   answer(servers: Servers, method: string, path: string): RestAnswer | undefined;
-  /** By method and path, as in `DELETE /v1/projects/…/topics/…`. */
+  /** Returns the number of requests per method and path, such as `DELETE /v1/projects/…/topics/…`. */
   counts(service: Service): Readonly<Record<string, number>>;
 }>;
 
@@ -50,5 +50,8 @@ export function notServed(): NotServed {
   };
 }
 
-/** Every second part is a name: what was missed is the same for all of them. */
+/**
+ * Replaces every second path segment, which is a resource name, so that requests to the same route are counted
+ * together.
+ */
 const withoutNames = (path: string): string => path.replaceAll(/(\/(?!v\d)[^/:]+)\/[^/:]+/g, '$1/…');

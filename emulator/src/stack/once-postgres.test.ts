@@ -1,4 +1,4 @@
-/** Once where Postgres keeps the claims: in one that the stack starts, in a schema of its own. */
+/** Tests deduplication with claims in a Postgres server that the stack starts, in a schema for this run. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { postgresBinaries } from '../postgres/postgres-server.ts';
@@ -30,7 +30,7 @@ if (postgresBinaries().length === 0) {
     await send('a');
     await arrives(1);
     await send('a');
-    // A copy that had been forwarded would wait in the subscription of the output.
+    // If the duplicate had been forwarded, it would be waiting in the output subscription.
     await until(() => {
       const { backlog, outstanding } = stack.state()['pubsub'] as Record<string, number>;
       return backlog === 0 && outstanding === 0;

@@ -49,7 +49,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
     options.log?.(line);
   };
   const faults = createFaults({ log });
-  // What is wrong with it is reported before anything has started; it is set when all is ready.
+  // Set the plan once to validate it before anything starts. It is applied when the stack is ready.
   if (options.faults !== undefined) faults.set(options.faults);
   faults.clear();
   const triggers = [...(options.triggers ?? []), ...(seed?.triggers ?? [])];
@@ -80,7 +80,7 @@ export async function openStack(options: StackOptions, extension?: Extension): P
         },
         maxTaskBytes: options.maxTaskBytes,
         appEngine: options.appEngine,
-        // What the stack itself creates is the project's owner's.
+        // During startup, the stack creates its resources with the project owner's permissions.
         caller: caller === undefined ? undefined : () => (isReady ? caller : undefined),
         remoteTargets: options.remoteTargets ?? false,
         pushBackoff: options.pushBackoff ?? false,

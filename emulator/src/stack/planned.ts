@@ -4,7 +4,7 @@ import type { EnvironmentSource } from './environment.ts';
 import { OptionError } from './option.ts';
 import { DEFAULT_PROJECT, portsOf, SERVICES } from './services.ts';
 
-/** Throws an OptionError where that is not known before it has started. */
+/** Throws an OptionError if an address cannot be known before startup. */
 export function planned({ start }: CommandLine): EnvironmentSource {
   const { portBase, ports: given, external = {} } = start.options;
   const stack = start.kind === 'stack' ? start.options : {};

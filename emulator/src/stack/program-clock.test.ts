@@ -4,13 +4,13 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { dateAt, programClock, readStackTime, type ReadTime } from './program-clock.ts';
 
-/** A monotonic clock that a test moves. */
+/** A monotonic clock that the test advances. */
 function monotonicClock() {
   let passed = 0;
   return { monotonic: () => passed, pass: (milliseconds: number) => void (passed += milliseconds) };
 }
 
-test('goes on from the time that was read, and is frozen while the stack’s clock is', async () => {
+test('programClock advances from the last reading, unless the stack’s clock is frozen', async () => {
   const { monotonic, pass } = monotonicClock();
   let stack = { nowMs: 5_000_000, frozen: false };
   const clock = programClock(async () => stack, monotonic);
@@ -24,7 +24,7 @@ test('goes on from the time that was read, and is frozen while the stack’s clo
   assert.equal(clock.now(), 9_000_000);
 });
 
-test('gives whole milliseconds between two readings, for a monotonic clock that has fractions of them', async () => {
+test('programClock returns whole milliseconds even if the monotonic clock has fractions', async () => {
   const { monotonic, pass } = monotonicClock();
   const clock = programClock(async () => ({ nowMs: 5_000, frozen: false }), monotonic);
   await clock.sync();
@@ -34,7 +34,7 @@ test('gives whole milliseconds between two readings, for a monotonic clock that 
   assert.equal(clock.now(), 5_001);
 });
 
-test('requests that arrive together share a reading, and none takes one that was sent before it arrived', async () => {
+test('concurrent sync calls share a reading, but never a reading that started before the call', async () => {
   const sent: PromiseWithResolvers<Awaited<ReturnType<ReadTime>>>[] = [];
   const clock = programClock(() => {
     const reading = Promise.withResolvers<Awaited<ReturnType<ReadTime>>>();
@@ -46,7 +46,7 @@ test('requests that arrive together share a reading, and none takes one that was
   const first = request();
   const later = Array.from({ length: 500 }, request);
   assert.equal(sent.length, 1);
-  // The stack's clock is moved while the first reading is on its way back.
+  // The stack's clock moves while the first reading is in flight.
   sent[0]?.resolve({ nowMs: 1_000, frozen: true });
   await first;
   assert.equal(sent.length, 2);
@@ -56,7 +56,7 @@ test('requests that arrive together share a reading, and none takes one that was
   assert.deepEqual(times, [1_000, ...Array.from({ length: 500 }, () => 2_000)]);
 });
 
-test('a reading that fails is that of the requests that waited for it, and the next request reads again', async () => {
+test('a failed reading rejects only the sync calls that waited for it, and the next call reads again', async () => {
   const answers = [new Error('away'), { nowMs: 7_000, frozen: true }];
   const clock = programClock(async () => {
     const answer = answers.shift();
@@ -68,7 +68,7 @@ test('a reading that fails is that of the requests that waited for it, and the n
   assert.equal(clock.now(), 7_000);
 });
 
-test('asks the control API, and an answer that is none is an error that names it', async (t) => {
+test('readStackTime reads the control API and rejects an invalid response with the URL', async (t) => {
   let answer = '{"nowMs":1234,"frozen":true}';
   const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     response.writeHead(request.url === '/clock' ? 200 : 404).end(answer);
@@ -81,7 +81,7 @@ test('asks the control API, and an answer that is none is an error that names it
   await assert.rejects(readStackTime(url), { message: `Could not read the stack's clock at ${url}.` });
 });
 
-test('a Date that is asked for the present has the stack’s, and any other is as it was', () => {
+test('dateAt uses the stack’s time for the current date and leaves explicit dates unchanged', () => {
   const StackDate = dateAt(() => 86_400_000);
   assert.deepEqual([StackDate.now(), new StackDate().getTime()], [86_400_000, 86_400_000]);
   assert.match(StackDate(), /1970/);

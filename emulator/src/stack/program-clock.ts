@@ -5,19 +5,22 @@
  * requests share a reading. Durations within a request, such as leases, use the process's monotonic clock.
  */
 export type ProgramClock = Readonly<{
-  /** Milliseconds since the epoch, whole; undefined before the first reading. */
+  /** Returns whole milliseconds since the epoch, or undefined before the first reading. */
   now(): number | undefined;
-  /** Reads the stack's time. Rejects as the reading does; the time read last goes on. */
+  /** Reads the stack's time. If the reading fails, this rejects and the clock continues from the previous reading. */
   sync(): Promise<void>;
 }>;
 
 export type ReadTime = () => Promise<Readonly<{ nowMs: number; frozen: boolean }>>;
 
-/** `monotonic`: milliseconds from an arbitrary start, of this process. */
+/** `monotonic` returns this process's milliseconds since an arbitrary start. */
 export function programClock(read: ReadTime, monotonic: () => number): ProgramClock {
   let known: Readonly<{ nowMs: number; frozen: boolean; at: number }> | undefined;
   let reading: Promise<void> | undefined;
-  /** Not sent yet: requests that come while a reading is on its way share the next one, because the clock may have been moved since. */
+  /**
+   * The queued reading. Calls that arrive during a reading share the next reading, because the clock may have moved
+   * since the current reading started.
+   */
   let next: Promise<void> | undefined;
 
   async function readNow(): Promise<void> {
@@ -35,7 +38,7 @@ export function programClock(read: ReadTime, monotonic: () => number): ProgramCl
   return {
     now() {
       if (known === undefined) return undefined;
-      // Whole milliseconds, as everywhere: the monotonic clock has fractions.
+      // Round down, because the monotonic clock returns fractional milliseconds.
       return Math.floor(known.frozen ? known.nowMs : known.nowMs + (monotonic() - known.at));
     },
     sync() {
@@ -47,10 +50,13 @@ export function programClock(read: ReadTime, monotonic: () => number): ProgramCl
   };
 }
 
-/** On a machine that is far too busy; a delivery has sixty seconds. */
+/** Allows for an overloaded machine, within a delivery's deadline of sixty seconds. */
 const LONGEST_READ_MS = 20_000;
 
-/** Asks the control API at `controlUrl`. An answer that is none is an error that names it. */
+/**
+ * Reads the time from the control API at `controlUrl`. Rejects with an error that names the URL if the request fails or
+ * the response is invalid.
+ */
 export async function readStackTime(
   controlUrl: string,
 ): Promise<Readonly<{ nowMs: number; frozen: boolean }>> {
@@ -66,7 +72,9 @@ export async function readStackTime(
   }
 }
 
-/** `Date` with `now` for the present; dates that are given keep what they are. */
+/**
+ * Returns a `Date` constructor that takes the current time from `now`. Dates with explicit arguments are unaffected.
+ */
 export function dateAt(now: () => number, machine: DateConstructor = Date): DateConstructor {
   return new Proxy(machine, {
     construct: (target, args: unknown[], made) =>

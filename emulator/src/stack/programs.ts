@@ -1,4 +1,6 @@
-/** Starts everything that a topology needs beside the servers: its resources, functions, republisher and sweeps. */
+/**
+ * Starts everything that a topology needs in addition to the servers: its resources, functions, republisher and sweeps.
+ */
 import type { Child } from './child.ts';
 import { type ChildSettings, functionChild, hostChild, republisherChild } from './children.ts';
 import type { Closers } from './closers.ts';
@@ -25,11 +27,11 @@ export type Programs = Readonly<{ functions: FunctionControl; extended: Extended
 export type ProgramSettings = ChildSettings &
   Readonly<{
     isolate: boolean;
-    /** The functions whose sweeps are called. Undefined: all that have a sweep. */
+    /** The functions to sweep. If undefined, all functions that have a sweep. */
     swept: readonly string[] | undefined;
   }>;
 
-/** Resolves when all programs listen and all resources exist. */
+/** Resolves when all programs are listening and all resources exist. */
 export async function startPrograms(
   settings: ProgramSettings,
   closers: Closers,
@@ -69,9 +71,9 @@ export async function startPrograms(
         samples,
       }),
       inFlight: () => sweeps.running(),
-      // Messages of streams that were to be tried again on the way are tried before a test looks.
+      // Sweep after a move, so that streams whose retry became due are retried before a test checks them.
       afterMove: () => sweeps.once(),
-      // What was loaded may come from a stack without this topology.
+      // Provision again, because the loaded state may come from a stack without this topology.
       afterLoad: connect,
       isIdle: async () => !(await Promise.all(children.map((child) => child.isIdle()))).includes(false),
     },

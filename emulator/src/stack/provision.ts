@@ -16,17 +16,17 @@ import {
 export type ProvisionPorts = Readonly<{
   topology: LocalTopology;
   addresses: Readonly<{ pubsub: string; tasks: string; control: string }>;
-  /** Push subscriptions are pointed at these URLs, also if they exist already. */
+  /** Push subscriptions are pointed at these URLs, even if they already exist. */
   functions: FunctionUrls;
 }>;
 
-/** Moving the clock by weeks must not delete subscriptions that were not used meanwhile; the deployed ones have it too. */
+/** Moving the clock by weeks must not delete unused subscriptions. Deployed subscriptions have the same policy. */
 export const NEVER_EXPIRES = { expirationPolicy: {} };
 
 /** Desk receives dead letters at this path of the control address. */
 export const DESK_PATH = '/desk/dead-letters';
 
-/** What a function's push subscription sends its messages to. */
+/** Returns the push endpoint of a function. */
 export const pushEndpoint = (functionUrl: string): string => `${functionUrl}/`;
 
 export async function provision(ports: ProvisionPorts): Promise<void> {
@@ -52,7 +52,8 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
       const retryConfig = { maxAttempts, minBackoff: { nanos: 100_000_000 }, maxBackoff: { seconds: 5 } };
       if (name !== undefined) await created(call('CreateQueue', { parent, queue: { name, retryConfig } }));
     };
-    // Without a limit of attempts: a delayed message must outlast a republisher that is down. A wake-up need not.
+    // Delay tasks have unlimited attempts, because a delayed message must survive a republisher outage. Wake-up tasks
+    // do not need to.
     await Promise.all([create(queues.delay, -1), create(queues.wake, 5)]);
   });
 }
@@ -102,7 +103,7 @@ const toDuration = (seconds: number): object => ({
   nanos: Math.round((seconds % 1) * 1e9),
 });
 
-/** False when it was there before. */
+/** Awaits a create call. Returns false if the resource already existed. */
 async function created(call: Promise<unknown>): Promise<boolean> {
   try {
     await call;

@@ -1,7 +1,8 @@
 /**
- * What takes days, minutes or a rate by the clock of the stack happens at its time and is not waited for. The suite
- * runs each case once; `npm run bench -- real-time` sets TEST_REAL_TIME and demands that each takes under 300 ms of real
- * time. Measured is the case itself, with what it creates; servers, programs and clients are ready and warm.
+ * Checks that scenarios that take minutes or days on the stack's clock happen on schedule without a real wait. The test
+ * suite runs each case once. `npm run bench -- real-time` sets TEST_REAL_TIME and requires each case to take under 300
+ * ms of real time. The measurement includes the resources that a case creates, but not starting or warming up the
+ * servers, programs and clients.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -17,23 +18,23 @@ import { startToolkit, type Toolkit } from './toolkit.ts';
 
 const IS_MEASURED = process.env['TEST_REAL_TIME'] === '1';
 const LIMIT_MS = 300;
-/** Measured runs, the best of which counts: a machine that is busy with other things spoils some of them. */
+/** The minimum number of measured runs. The fastest counts, because other load on the machine slows some runs. */
 const RUNS = 5;
-/** Where all of these were spoiled it goes on: the limit is for the case, and not for its neighbours. */
+/** If no run meets the limit, measuring continues up to this many runs, in case other processes caused the delay. */
 const MOST_RUNS = 20;
-/** Before that, so that what is measured is not how the runtime compiles. */
+/** Unmeasured runs that come first, so that JIT compilation is not measured. */
 const WARM_UP_RUNS = 10;
 const SECOND_MS = 1_000;
 const DAY_MS = 86_400_000;
 
-// Otherwise the clients first look for a metadata server.
+// Without this, the clients first try to reach a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 let stack: Stack;
 let toolkit: Toolkit;
 let target: Server;
 let targetUrl: string;
-/** Paths that the target was asked for, and when by the clock. */
+/** The paths that the target received, with the stack's time of each request. */
 let asked: { path: string; atMs: number }[] = [];
 
 type Clients = Readonly<{
@@ -84,7 +85,7 @@ after(async () => {
   target?.closeAllConnections();
 });
 
-/** Each run gets a number of its own, for names. */
+/** Runs the case and, if measuring, asserts the time limit. Each run gets a unique number to use in resource names. */
 async function underLimit(t: TestContext, run: (n: number) => Promise<void>): Promise<void> {
   if (!IS_MEASURED) return run(0);
   for (let n = 0; n < WARM_UP_RUNS; n += 1) await run(n);
@@ -112,7 +113,7 @@ async function pull({ subscriber }: Clients, subscription: string) {
   return receivedMessages ?? [];
 }
 
-test('a delay of 45 days through a function and the republisher', async (t) => {
+test('advancing the clock delivers a message with a 45-day delay through the republisher on time', async (t) => {
   const { project } = toolkit.addresses;
   const subscription = `projects/${project}/subscriptions/delay-out-sub`;
   await underLimit(t, async (n) => {
@@ -128,7 +129,7 @@ test('a delay of 45 days through a function and the republisher', async (t) => {
   });
 });
 
-test('an ack deadline of ten minutes', async (t) => {
+test('advancing the clock past a ten-minute ack deadline redelivers the message', async (t) => {
   await underLimit(t, async (n) => {
     const [topic, subscription] = [
       nameOf('topics', `deadline-${n}`),
@@ -147,7 +148,7 @@ test('an ack deadline of ten minutes', async (t) => {
   });
 });
 
-test('five dead-letter attempts with backoff, by push', async (t) => {
+test('advancing the clock runs five failing pushes with backoff and dead-letters the message', async (t) => {
   await underLimit(t, async (n) => {
     const [topic, subscription] = [nameOf('topics', `failing-${n}`), nameOf('subscriptions', `failing-${n}`)];
     const [dead, deadLetters] = [nameOf('topics', `dead-${n}`), nameOf('subscriptions', `dead-${n}`)];
@@ -173,7 +174,7 @@ test('five dead-letter attempts with backoff, by push', async (t) => {
   });
 });
 
-test('a queue of 100 tasks with a rate of 1 per second', async (t) => {
+test("advancing the clock dispatches 100 queued tasks at the queue's rate of one per second", async (t) => {
   const parent = nameOf('locations', 'us-central1');
   await underLimit(t, async (n) => {
     const name = `${parent}/queues/slow-${n}`;
@@ -186,7 +187,7 @@ test('a queue of 100 tasks with a rate of 1 per second', async (t) => {
     await Promise.all(Array.from({ length: 100 }, () => own.tasks.createTask({ parent: name, task })));
     await stack.clock.advance(120 * SECOND_MS);
     const at = asked.filter(({ path }) => path === `/slow-${n}`).map(({ atMs }) => atMs - from);
-    // A burst, which the service picks, and then one each second.
+    // The queue dispatches an initial burst, whose size the service chooses, and then one task per second.
     const burst = queue.rateLimits?.maxBurstSize ?? 0;
     const each = Array.from({ length: 100 }, (_, index) => Math.max(index - burst + 1, 0) * SECOND_MS);
     assert.deepEqual(at, each);

@@ -1,7 +1,7 @@
 /** Checks at startup that Redis is reachable. Otherwise the problem would appear later as endless retries. */
 import { listens } from './child.ts';
 
-/** Throws an error that names the URL and what is wrong with it, within two seconds. */
+/** Throws within two seconds if the URL is missing, invalid or unreachable. The error names the URL and the problem. */
 export async function assertRedis(redisUrl: string | undefined): Promise<void> {
   if (redisUrl === undefined)
     throw new Error('--store redis needs --redis-url. Expected: redis://host:port.');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { movableClock } from '../movable-clock.ts';
 import { type Holder, parseSaved, prepareAll, captureAll } from './saved-stack.ts';
 
-/** Holds any object but one that is `bad`. */
+/** A fake server that accepts any state without a `bad` field. */
 function holder(name: string): Holder & { held: object; changes: number } {
   const own = {
     held: { is: `${name} at first` } as object,
@@ -24,7 +24,7 @@ function holder(name: string): Holder & { held: object; changes: number } {
 
 const clockOf = () => movableClock(async () => undefined);
 
-test('loads what was saved, at the saved time when that is later, and no service keeps what it had', async () => {
+test("a load replaces every service's state and moves the clock forward to the saved time", async () => {
   const [pubsub, tasks, clock] = [holder('pubsub'), holder('tasks'), clockOf()];
   const holders = { pubsub, tasks };
   const empty = captureAll(holders, clock.now());
@@ -42,7 +42,7 @@ test('loads what was saved, at the saved time when that is later, and no service
   clock.close();
 });
 
-test('when one service refuses its part, nothing has changed', async () => {
+test('a load changes nothing if one service rejects its part', async () => {
   const [pubsub, firestore, clock] = [holder('pubsub'), holder('firestore'), clockOf()];
   const holders = { pubsub, firestore };
   const before = captureAll(holders, 0);
@@ -86,7 +86,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: RegExp])[] = [
 ];
 
 for (const [saved, says] of REFUSED) {
-  test(`refuses ${JSON.stringify(saved)} with one line`, () => {
+  test(`parseSaved rejects ${JSON.stringify(saved)} with a one-line error`, () => {
     assert.throws(() => parseSaved(saved, { pubsub: holder('pubsub') }), { message: says });
   });
 }

@@ -6,12 +6,12 @@ import { SERVICES, type Service, TITLE } from './services.ts';
 
 export type SavedStack = Readonly<{
   version: 1;
-  /** Milliseconds since the epoch, by the stack's clock. */
+  /** Milliseconds since the epoch, on the stack's clock. */
   now: number;
   pubsub?: object;
   firestore?: object;
   tasks?: object;
-  /** Of a toolkit: where its pushes went, so that they go to the functions of the stack that loads it. */
+  /** A toolkit's function URLs. A stack that loads the state uses them to redirect pushes to its own functions. */
   functions?: Readonly<Record<string, string>>;
 }>;
 
@@ -23,17 +23,18 @@ export class StateError extends Error {
   }
 }
 
-/** A server, as far as its state goes. */
+/** The part of a server that saves and restores its state. */
 export type Holder = State;
 export type Holders = Readonly<Partial<Record<Service, Holder>>>;
 
 /**
- * The clock goes on from there and never back: a year is left of those that a timestamp of Google's APIs can hold
- * (https://protobuf.dev/reference/protobuf/google.protobuf/#timestamp), and no time is one that a Date cannot.
+ * The latest time that the clock may be set to. The clock keeps running from there, so this leaves one year before the
+ * limit of Google's timestamps (https://protobuf.dev/reference/protobuf/google.protobuf/#timestamp). It is also within
+ * the range of a Date.
  */
 export const LATEST_MS = Date.UTC(9999, 0, 1);
 
-/** With iterators for its long lists. */
+/** Captures the state of all servers. Long lists are iterators. */
 export function captureAll(holders: Holders, now: number): SavedStack {
   const parts = SERVICES.flatMap((name) => {
     const holder = holders[name];
@@ -42,7 +43,7 @@ export function captureAll(holders: Holders, now: number): SavedStack {
   return { version: 1, now, ...Object.fromEntries(parts) };
 }
 
-/** Throws an error of one line that names the place. */
+/** Validates the top level of a saved state. Throws a one-line error that names the invalid field. */
 export function parseSaved(saved: unknown, holders: Holders): SavedStack {
   if (typeof saved !== 'object' || saved === null || Array.isArray(saved)) {
     throw new Error(`The saved state is ${shown(saved)}. Expected: an object returned by save().`);
@@ -74,8 +75,9 @@ export function parseSaved(saved: unknown, holders: Holders): SavedStack {
 }
 
 /**
- * Every server builds its part while it goes on answering from the state that it has. Rejects as one of them throws, and then
- * nothing has changed. The result puts all parts in place in one turn, at the saved time if that is later than now.
+ * Lets each server build its new state while it keeps serving from its current state. If a server throws, this rejects
+ * and nothing changes. Returns a function that installs all parts in one event loop turn, and moves the clock to the
+ * saved time if that is in the future.
  */
 export async function prepareAll(
   holders: Holders,

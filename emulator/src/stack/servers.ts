@@ -16,26 +16,26 @@ import type { Closers } from './closers.ts';
 import type { Holder } from './saved-stack.ts';
 import { type Ports, type Service, SERVICES, TITLE } from './services.ts';
 
-/** A server of this package. */
+/** A server that this package implements. */
 type Own = Holder &
   Readonly<{
     stats(): object;
     unimplemented(): Readonly<Record<string, number>>;
-    /** Requests that it has sent and that are not answered. */
+    /** Counts the server's requests that are waiting for a response. */
     inFlight(): number;
   }>;
 
 type Served = Readonly<{
   /** `host:port`. */
   address: string;
-  /** Absent: a server that is not this package's, whose clock and state are out of reach. */
+  /** Absent for an external server, whose clock and state the stack cannot control. */
   own?: Own;
   look?: Looks;
 }>;
 
 export type Servers = Readonly<Partial<Record<Service, Served>>>;
 
-/** Those of Google that can take the place of this package's. */
+/** The services for which Google's emulators can replace this package's servers. */
 export type Replaceable = 'pubsub' | 'firestore';
 
 export type ServerSettings = Readonly<{
@@ -49,28 +49,28 @@ export type ServerSettings = Readonly<{
   maxTaskBytes: number | undefined;
   /** The base URL of the App Engine service. */
   appEngine: string | undefined;
-  /** By whose rights calls are judged now; absent where policies are not enforced at all. */
+  /** Returns the IAM member whose permissions currently apply. Undefined if policies are never enforced. */
   caller: CallerNow | undefined;
   /** Whether pushes, tasks and events may go to other machines. */
   remoteTargets: boolean;
   /** Whether a nack of a push pauses the whole subscription. */
   pushBackoff: boolean;
-  /** Google's emulators instead of this package's. */
+  /** Whether to start Google's emulators instead of this package's servers. */
   official: boolean;
-  /** `host:port` of emulators that run already. */
+  /** The `host:port` of emulators that are already running. */
   external: Readonly<Partial<Record<Replaceable, string>>>;
 }>;
 
 export async function startServers(settings: ServerSettings, closers: Closers): Promise<Servers> {
   const chosen = SERVICES.filter((service) => settings.services.has(service));
-  // All or none: a port that is taken is reported before anything has started.
+  // Check all ports first, so that a port conflict is reported before anything has started.
   await Promise.all(
     chosen
       .map((service) => settings.ports[service])
       .filter(Boolean)
       .map(assertFree),
   );
-  // When one fails, the others are waited for all the same, so that they are closed.
+  // Wait for all servers even if one fails, so that they can all be closed.
   const started = await Promise.allSettled(
     chosen.map(async (service) => [service, await start(service, settings, closers)] as const),
   );

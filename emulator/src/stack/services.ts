@@ -7,8 +7,8 @@ export const TITLE = { pubsub: 'Pub/Sub', firestore: 'Firestore', tasks: 'Cloud 
 export const DEFAULT_PROJECT = 'demo-project';
 
 /**
- * The name if it can be a project in the name of a resource: of Google's own, letters, digits, hyphens, and dots and
- * colons in old ones. Throws an error that names the `place`.
+ * Returns the name if it is a valid project ID: letters, digits and hyphens, plus the dots and colons of legacy IDs.
+ * Otherwise throws an error that starts with `place`.
  */
 export function projectOf(name: string, place: string): string {
   if (/^[a-z0-9][a-z0-9.:-]*$/i.test(name)) return name;
@@ -17,17 +17,23 @@ export function projectOf(name: string, place: string): string {
   );
 }
 
-/** In this order from the base, whether all are started or not, so that each has a port of its own for good. */
+/**
+ * Ports are assigned from the base in this order, even for services that are not started, so each service always gets
+ * the same port.
+ */
 export const LISTENERS = [...SERVICES, 'control'] as const;
 type Listener = (typeof LISTENERS)[number];
 
 export type PortOptions = Readonly<Partial<Record<Listener, number>>>;
-/** 0: any that is free. */
+/** A port of 0 means any free port. */
 export type Ports = Readonly<Record<Listener, number>>;
 
 export const DEFAULT_PORT_BASE = 8700;
 
-/** `given` wins over `base`; neither: any that is free. Throws an error that names a port which is none, or given twice. */
+/**
+ * Resolves each listener's port: from `given`, else from `base`, else any free port. Throws an error that names an
+ * invalid or duplicate port.
+ */
 export function portsOf(given: PortOptions = {}, base?: number): Ports {
   const used = new Map<number, string>();
   const entries = LISTENERS.map((name, index) => {

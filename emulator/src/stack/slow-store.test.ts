@@ -1,6 +1,6 @@
 /**
- * The whole toolkit with a store that answers ten times as slowly as Firestore usually does: the stack's own limits
- * must leave room for that, or nothing runs and nothing says so.
+ * Runs the whole toolkit with a store that is ten times slower than Firestore usually is. The stack's own time limits
+ * must allow for that, or processing would stall without an error.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,7 +12,7 @@ const STORE_MS = 400;
 const KEYS = 4;
 const NUMBERS = 3;
 
-test('pipeline runs whole streams, in order, while each call of the store takes 400 ms', async (t) => {
+test('pipeline delivers complete streams in order when every store call takes 400 ms', async (t) => {
   const lines: string[] = [];
   const stack = await startToolkit({ log: (line) => lines.push(line) });
   t.after(() => stack.close());
@@ -26,10 +26,10 @@ test('pipeline runs whole streams, in order, while each call of the store takes 
   }));
   await post('v1/projects/PROJECT/topics/pipeline-in:publish', { messages });
   const arrivedByKey = new Map<string, number[]>();
-  /** In the order in which they came first: on a busy machine a run may be repeated. */
+  /** Returns the sequence numbers in order of first arrival, because a busy machine may repeat a message. */
   const firstsOf = (key: string): readonly number[] => [...new Set(arrivedByKey.get(key))];
   const keys = Array.from({ length: KEYS }, (_, index) => `key-${index}`);
-  // The lease of 6 s that the stack once had ran one of them in half a minute.
+  // If the lease is too short for this store, such as 6 s, only one message is handled in half a minute.
   await until(
     async () => {
       for (const { attributes } of await pulled('pipeline-out-sub')) {

@@ -42,7 +42,7 @@ function withinYears(clock: MovableClock, milliseconds: number): number {
   throw new RangeError('The clock cannot move past the start of the year 9999.');
 }
 
-/** The clock of a stack one of whose servers has a clock of its own: real time, and nothing else. */
+/** Returns a clock that cannot be frozen or moved, for a stack in which some server uses its own real-time clock. */
 export function realTimeOnly(clock: MovableClock, reason: string): StackClock {
   const refuse = (): never => {
     throw new UnsupportedError(`The clock cannot be frozen or moved, because ${reason}.`);

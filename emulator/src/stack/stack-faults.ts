@@ -21,7 +21,7 @@ export function stackFaults(faults: Faults, servers: Servers): Faults {
   };
 }
 
-/** Validates a plan in the same way, without setting it. */
+/** Validates a plan against the running services, as `set` does, without applying it. */
 export function assertFaultsOf(servers: Servers, plan: unknown): void {
   for (const [index, { service }] of parsePlan(plan).rules.entries()) {
     const served = servers[service];

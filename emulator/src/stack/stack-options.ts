@@ -49,13 +49,13 @@ export type StackOptions<S extends Service = Service> = Readonly<{
   external?: Readonly<Partial<Record<Replaceable, string>>>;
 }>;
 
-/** Throws an error that names the option. */
+/** Throws an error that names the `caller` option if it is not a valid IAM member. */
 export function assertCaller(caller: string): void {
   if (/^(?:user|serviceAccount):[^@\s]+@[^@\s]+$/.test(caller)) return;
   throw new Error(`caller is ${JSON.stringify(caller)}. Expected: user:EMAIL or serviceAccount:EMAIL.`);
 }
 
-/** Throws an error that names the option. */
+/** Validates the options and returns the services to start. Throws an error that names the invalid option. */
 export function chosenServices({
   services = SERVICES,
   project,

@@ -8,7 +8,7 @@ import { allFree, portsIn } from './cli-fixture.ts';
 import { startStack } from './stack.ts';
 import type { Stack } from './stack-types.ts';
 
-// Otherwise Google's clients first look for a metadata server.
+// Without this, Google's clients first try to reach a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const SEED = seedFrom({
@@ -67,7 +67,7 @@ function firestoreClient(t: TestContext, of = stack): Firestore {
   return client;
 }
 
-test('a reset brings back what was seeded, and nothing else, in milliseconds', async (t) => {
+test('reset restores the seeded data, removes faults and resumes the clock', async (t) => {
   const firestore = firestoreClient(t);
   await publish('gone');
   await ask('POST', '/v2/projects/demo-project/locations/us-central1/queues/emails/tasks', {
@@ -103,7 +103,7 @@ test('a reset brings back what was seeded, and nothing else, in milliseconds', a
   await stack.reset();
 });
 
-test('a seeded subscription expires when no client uses it, and a reset brings it back with its whole time', async () => {
+test('an unused seeded subscription expires, and reset restores it with a fresh ttl', async () => {
   await publish('unread');
   const subscriptions = () => (stack.state() as unknown as { pubsub: { subscriptions: number } }).pubsub;
   stack.clock.freeze();
@@ -119,7 +119,7 @@ test('a seeded subscription expires when no client uses it, and a reset brings i
   await stack.reset();
 });
 
-test('what was saved over HTTP is loaded by another stack, at its time', async (t) => {
+test('another stack can load the output of GET /save and takes over its time', async (t) => {
   const other = await startStack();
   t.after(() => other.close());
   await stack.clock.advance(HOUR_MS);
@@ -134,7 +134,7 @@ test('what was saved over HTTP is loaded by another stack, at its time', async (
   await stack.reset();
 });
 
-test('a state that is refused changes nothing, and is reported in one line', async () => {
+test('POST /load rejects an invalid state with a one-line error and changes nothing', async () => {
   await publish('kept');
   const saved = stack.save();
   for (const [bad, says] of [
@@ -152,7 +152,7 @@ test('a state that is refused changes nothing, and is reported in one line', asy
   await stack.reset();
 });
 
-test('two stacks with equal traffic do not see each other', async (t) => {
+test('two stacks with the same resource names have separate data, clocks and ports', async (t) => {
   const stacks = await Promise.all([startStack({ seed: SEED }), startStack({ seed: SEED })]);
   t.after(() => Promise.all(stacks.map((each) => each.close())));
   await Promise.all(
@@ -175,7 +175,7 @@ test('two stacks with equal traffic do not see each other', async (t) => {
   await publish('still', stacks[1]);
 });
 
-test('faults that were set over HTTP hit a real client, and are reported', async (t) => {
+test("a fault set over HTTP fails a real client's call and appears in GET /log", async (t) => {
   const client = pubsubClient(t);
   const action = { type: 'fail', code: 'PERMISSION_DENIED', message: 'on request' };
   const plan = { rules: [{ service: 'pubsub', method: 'Publish', nth: [1], action }] };
@@ -192,7 +192,7 @@ test('faults that were set over HTTP hit a real client, and are reported', async
   assert.equal(stack.state().faults, 0);
 });
 
-test('what is not implemented is counted by the name of its method, for a real client', async (t) => {
+test('GET /state counts unimplemented gRPC calls by method name', async (t) => {
   const client = pubsubClient(t);
   const bigqueryConfig = { table: 'p.d.t' };
   await assert.rejects(client.topic('orders').createSubscription('to-bigquery', { bigqueryConfig }), {
@@ -203,7 +203,7 @@ test('what is not implemented is counted by the name of its method, for a real c
   assert.equal(pubsub['google.pubsub.v1.Subscriber/CreateSubscription'], 1);
 });
 
-test('so is what the REST form has not, whatever it names', async () => {
+test('GET /state counts unimplemented REST calls by route, ignoring resource names', async () => {
   const project = '/v1/projects/demo-project';
   for (const path of ['/topics/a/tags', '/topics/b/tags', '/databases/(default)/operations']) {
     assert.equal((await ask('GET', `${project}${path}`)).status, 501);
@@ -219,7 +219,7 @@ test('so is what the REST form has not, whatever it names', async () => {
   });
 });
 
-test('a reset brings up at once what a fault has taken down, with the state of the start', async () => {
+test("reset ends a fault's outage immediately and restores the initial state", async () => {
   await stack.faults.restart('pubsub', { state: 'lost', downMs: 3_600_000 });
   for (let turn = 0; turn < 5; turn++) {
     assert.equal((await ask('POST', v1('subscriptions/billing:pull'), { maxMessages: 1 })).status, 503);
@@ -230,7 +230,7 @@ test('a reset brings up at once what a fault has taken down, with the state of t
   assert.deepEqual(await pull(), ['back']);
 });
 
-test('paths, methods and bodies that are none are refused with one line', async () => {
+test('the control API rejects unknown paths, wrong methods and invalid bodies with a JSON error', async () => {
   const refusals = await Promise.all([
     ask('GET', '/bogus'),
     ask('PUT', '/state', ''),
@@ -248,14 +248,14 @@ test('paths, methods and bodies that are none are refused with one line', async 
   for (const { body } of refusals) assert.equal(typeof body['error'], 'string');
 });
 
-test('the control API closes no idle connection: a request that is being sent would be lost with it', async () => {
+test('the control API sets no keep-alive timeout on idle connections', async () => {
   const response = await fetch(`${stack.addresses.control}/healthz`);
   await response.text();
-  // Node announces here after how many seconds it closes.
+  // Node would advertise its idle timeout in this header.
   assert.equal(response.headers.get('keep-alive'), null);
 });
 
-test('only the services that were chosen are started, and typed', async (t) => {
+test('startStack starts only the selected services and types its addresses accordingly', async (t) => {
   const only = await startStack({ services: ['tasks'] });
   t.after(() => only.close());
   assert.deepEqual(Object.keys(only.addresses).toSorted(), ['control', 'project', 'tasks']);
@@ -272,7 +272,7 @@ test('only the services that were chosen are started, and typed', async (t) => {
   );
 });
 
-test('a reset ends a move of the clock that is in progress', async () => {
+test('reset cancels a clock move that is in progress', async () => {
   await ask('POST', '/v2/projects/demo-project/locations/us-central1/queues/emails/tasks', {
     task: { httpRequest: { url: 'http://127.0.0.1:1/' } },
   });
@@ -288,7 +288,7 @@ test('a reset ends a move of the clock that is in progress', async () => {
   assert.ok(stack.clock.now() > now, 'in real time again');
 });
 
-test('options that cannot be are refused with one line', async () => {
+test('startStack rejects invalid options with a one-line error', async () => {
   const services = ['redis'] as unknown as readonly ['pubsub'];
   await assert.rejects(
     startStack({ services }),
@@ -311,7 +311,7 @@ test('options that cannot be are refused with one line', async () => {
   );
 });
 
-test('a save in pieces is the state of its beginning, whatever happens while they are read', async () => {
+test('saveAsText returns the state at the time of the call, even if it changes during reading', async () => {
   await stack.reset();
   stack.clock.freeze();
   const queue = 'projects/demo-project/locations/us-central1/queues/emails';
@@ -329,7 +329,7 @@ test('a save in pieces is the state of its beginning, whatever happens while the
   await stack.reset();
 });
 
-test('a reset that is asked for during a long load comes after it', async () => {
+test('a reset that is requested during a long load runs after the load', async () => {
   const before = stack.documents();
   const [name, createTime] = ['projects/demo-project/databases/(default)', '2020-01-01T00:00:00Z'];
   const documents = Array.from({ length: 5_000 }, (_, i) => ({

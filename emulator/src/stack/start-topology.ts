@@ -1,4 +1,4 @@
-/** Runs any topology on a stack. The start ends with everything ready, or with nothing left running. */
+/** Runs a topology on a stack. Startup either makes everything ready or leaves nothing running. */
 import { pathToFileURL } from 'node:url';
 import { programPath } from '../assets.ts';
 import { assertFree } from '../edge/grpc-server.ts';
@@ -21,7 +21,7 @@ export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEn
     swept?: readonly string[];
     /** Returns further Firestore triggers, once the functions have their ports. */
     functionTriggers?: (urls: FunctionUrls) => readonly Trigger[];
-    /** Stores that do not belong to the stack. With any of them, the state cannot be saved, loaded or reset. */
+    /** External stores that the stack does not control. If set, the state cannot be saved, loaded or reset. */
     outside?: OutsideStores;
   }>;
 

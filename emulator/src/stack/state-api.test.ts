@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stateApi } from './state-api.ts';
 
-test('a reset waits for the loads whose bodies are still being parsed, refused ones too', async () => {
+test('a reset waits for earlier loads that are still being parsed, including invalid loads', async () => {
   const done: string[] = [];
   const answer = stateApi({
     state: () => assert.fail(),

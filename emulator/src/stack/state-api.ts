@@ -29,7 +29,7 @@ export function stateApi(stack: StatePorts): RestHandler {
   };
 }
 
-/** Undefined for a path that is none of these. Never rejects. */
+/** Handles a state route. Returns undefined for any other path, and never rejects. */
 async function answerState(
   stack: StatePorts,
   method: string,
@@ -59,7 +59,7 @@ async function answerState(
   }
 }
 
-/** The servers answer between two pieces, however fast the client reads. */
+/** Yields to the event loop between chunks, so that the servers stay responsive however fast the client reads. */
 async function* inTurns(pieces: Iterable<string>): AsyncGenerator<string> {
   for (const piece of pieces) yield await nextTurn(piece);
 }

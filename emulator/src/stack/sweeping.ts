@@ -4,11 +4,11 @@
  */
 
 export type Sweeping = Readonly<{
-  /** Sweeps that are not answered yet. */
+  /** Counts the sweeps that are waiting for a response. */
   running(): number;
-  /** One sweep of each now; resolves when they are answered. */
+  /** Sweeps each function now and resolves when all have responded. */
   once(): Promise<void>;
-  /** The latest sweep of a function that has ended; `at` is of `performance.now`. */
+  /** Returns the function's latest finished sweep. `at` is a `performance.now` timestamp. */
   last(name: string): Readonly<{ at: number; hasFailed: boolean }> | undefined;
   isPaused(): boolean;
   setPaused(isPaused: boolean): void;
@@ -18,7 +18,7 @@ export type Sweeping = Readonly<{
 /** A round runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
 export const SWEEP_EVERY_MS = 5_000;
 
-/** `functions`: the base URL of each function to sweep, by name. */
+/** `functions` maps the name of each function to sweep to its base URL. */
 export function startSweeping(functions: ReadonlyMap<string, string>, log: (line: string) => void): Sweeping {
   const stop = new AbortController();
   const running = new Set<string>();

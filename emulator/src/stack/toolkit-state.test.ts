@@ -27,13 +27,16 @@ const publish = (toolkit: Toolkit, topic: string, ids: readonly string[]): Promi
 
 type Pulled = Readonly<{ receivedMessages?: readonly { message: { attributes: Record<string, string> } }[] }>;
 
-/** Past the longest time that a push waits for its next attempt. */
+/** Longer than the maximum backoff of a push. */
 const BACKOFF_MS = 10_000;
 
-/** A busy machine pushes later than the clock moves. */
+/** The maximum number of polls, because pushes can lag behind the clock on a busy machine. */
 const LOOKS = 20;
 
-/** The keys of what has come out when everything that was to be pushed has been answered, and `least` of it is there. */
+/**
+ * Advances the clock until pending pushes finish and at least `least` messages have arrived. Returns their sorted
+ * dedupIds.
+ */
 async function arrived(toolkit: Toolkit, topic: string, least = 0): Promise<readonly string[]> {
   const request = { maxMessages: 100, returnImmediately: true };
   const keys: string[] = [];
@@ -51,7 +54,7 @@ const held = (toolkit: Toolkit) =>
     firestore: { documents: number };
   };
 
-test('a reset drops what the functions work on, and whatever they still make of it', async (t) => {
+test('reset discards the messages that the functions are handling, along with their results', async (t) => {
   const ids = Array.from({ length: 20 }, (_, index) => `order-${index}`);
   for (const topic of ['dedup-in', 'pipeline-in']) await publish(first, topic, ids);
   await wait(30);
@@ -61,20 +64,20 @@ test('a reset drops what the functions work on, and whatever they still make of 
   assert.deepEqual(await arrived(first, 'dedup-out'), []);
   assert.deepEqual(await arrived(first, 'pipeline-out'), []);
   const { pubsub, firestore } = held(first);
-  // Since then the relay of the outbox has noted how far it has looked.
+  // The one document is the outbox relay's scan position, written after the reset.
   assert.deepEqual([pubsub.backlog, pubsub.topics, firestore.documents], [0, 10, 1]);
   await publish(first, 'dedup-in', ['order-1']);
   assert.deepEqual(await arrived(first, 'dedup-out', 1), ['order-1'], 'not remembered from before');
 });
 
-test('a reset at rest takes milliseconds', async (t) => {
+test('reset succeeds on an idle toolkit and reports its duration', async (t) => {
   await first.reset();
   const started = performance.now();
   await first.reset();
   t.diagnostic(`reset at rest: ${(performance.now() - started).toFixed(1)} ms`);
 });
 
-test('what one toolkit has saved goes through the functions of the other', async () => {
+test('a state saved by one toolkit is handled by the functions of the toolkit that loads it', async () => {
   await first.functions.kill();
   await publish(first, 'dedup-in', ['saved']);
   const saved: unknown = JSON.parse(JSON.stringify(first.save()));

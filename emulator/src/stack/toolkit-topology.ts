@@ -26,8 +26,8 @@ export type ToolkitProfile = Readonly<{
   sagas: string;
   keepDeadLetters: boolean;
   /**
-   * Google's emulator (0.8.20) never pushes a message again that failed for some seconds under a retry policy. Without
-   * a policy it retries every second.
+   * With a retry policy, Google's emulator (0.8.20) stops pushing a message after it has failed for a few seconds.
+   * Without a policy, it retries every second.
    */
   hasRetryPolicy: boolean;
   /** The variables that select the claim store of `dedup` and `pipeline`. */

@@ -18,7 +18,7 @@ const received = new Map<string, { message: Message; at: number }[]>();
 const OUTPUTS = ['dedup-out', 'delay-out', 'fifo-out', 'pipeline-out', 'dead-letters'] as const;
 type Output = (typeof OUTPUTS)[number];
 
-// Otherwise the client first looks for a metadata server.
+// Without this, the client first tries to reach a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 before(async () => {
@@ -52,7 +52,7 @@ function send(topic: string, { data = 'data', attributes = {}, orderingKey }: Se
   return client.topic(topic, { messageOrdering: orderingKey !== undefined }).publishMessage(message);
 }
 
-/** What came out with this attribute `case`, once there are `count` of it and a moment more has passed. */
+/** Waits for `count` messages with this `case` attribute, checks that no more arrive, and returns them. */
 async function outcome(
   output: Output,
   name: string,
@@ -64,13 +64,13 @@ async function outcome(
     () => matching().length >= count,
     () => `${output} ${name}\n${lines.slice(-20).join('\n')}`,
   );
-  // Long enough for a repeat that should not be there.
+  // Wait long enough for an unexpected duplicate to arrive.
   await wait(300);
   assert.equal(matching().length, count, `${output} ${name}\n${lines.slice(-20).join('\n')}`);
   return matching();
 }
 
-test('once: publishes of one dedupId come out once, with their bytes and attributes', async () => {
+test('dedup forwards messages with the same dedupId once, with their data and attributes', async () => {
   const data = Buffer.from('00fffe80c328', 'hex');
   const attributes = { case: 'once', dedupId: 'order-1', tenant: 'a' };
   await Promise.all([1, 2, 3].map(() => send('dedup-in', { data, attributes })));
@@ -80,7 +80,7 @@ test('once: publishes of one dedupId come out once, with their bytes and attribu
   assert.equal(only?.message.attributes['tenant'], 'a');
 });
 
-test('once: without a dedupId the message ID is the key, and each message comes out', async () => {
+test('dedup uses the message ID as the key if there is no dedupId', async () => {
   const ids = await Promise.all([1, 2].map(() => send('dedup-in', { attributes: { case: 'own id' } })));
   const messages = await outcome('dedup-out', 'own id', 2);
   const source = `projects/${stack.addresses.project}/subscriptions/dedup-in-sub`;
@@ -88,7 +88,7 @@ test('once: without a dedupId the message ID is the key, and each message comes 
   assert.deepEqual(keys, new Set(ids.map((id) => `${source}/${id}`)));
 });
 
-test('once: the same dedupId with other data goes to the dead letters', async () => {
+test('dedup dead-letters a message that reuses a dedupId with different data', async () => {
   const attributes = { case: 'conflict', dedupId: 'order-2' };
   await send('dedup-in', { data: 'one', attributes });
   await outcome('dedup-out', 'conflict', 1);
@@ -99,7 +99,7 @@ test('once: the same dedupId with other data goes to the dead letters', async ()
 });
 
 for (const route of ['delay', 'pipeline'] as const) {
-  test(`later: a message through ${route} is never early, and its delivery options are removed`, async () => {
+  test(`${route} never delivers a delayed message early and removes its delay attribute`, async () => {
     const name = `later ${route}`;
     await send(`${route}-in`, { attributes: { case: name, delay: '1' }, orderingKey: 'k' });
     const [only] = await outcome(`${route}-out`, name, 1);
@@ -112,14 +112,14 @@ for (const route of ['delay', 'pipeline'] as const) {
   });
 }
 
-test('later: attribute-only messages are delayed too', async () => {
+test('delay also delivers a message that has only attributes', async () => {
   await send('delay-in', { data: '', attributes: { case: 'no data', delay: '1' } });
   const [only] = await outcome('delay-out', 'no data', 1);
   assert.equal(only?.message.data.length, 0);
 });
 
 for (const route of ['fifo', 'pipeline'] as const) {
-  test(`in order: a shuffled stream through ${route} comes out as 1, 2, 3, …`, async () => {
+  test(`${route} delivers a shuffled stream in sequence order`, async () => {
     const name = `order ${route}`;
     for (const sequence of ['4', '2', '3', '1', '6', '5', '3']) {
       await send(`${route}-in`, { data: sequence, attributes: { case: name, sequence, sequenceKey: name } });
@@ -133,7 +133,7 @@ for (const route of ['fifo', 'pipeline'] as const) {
 }
 
 for (const route of ['fifo', 'pipeline'] as const) {
-  test(`in order: ${route} wakes a stream whose message failed, and its sweep relays the outbox`, async () => {
+  test(`${route} retries a stream's failed message with a wake-up task, and its sweep relays the outbox`, async () => {
     const dispatched = (): number =>
       (stack.state() as unknown as { tasks: { dispatched: number } }).tasks.dispatched;
     const name = `woken ${route}`;
@@ -151,14 +151,14 @@ for (const route of ['fifo', 'pipeline'] as const) {
   });
 }
 
-test('an event of the outbox’s trigger is taken by the function saga', async (t) => {
+test('the saga function accepts events from the outbox trigger', async (t) => {
   const [host, port] = stack.addresses.firestore.split(':');
   const options = { projectId: stack.addresses.project, host: host ?? '', port: Number(port), ssl: false };
   const firestore = new Firestore(options);
   t.after(() => firestore.terminate());
   const resource = '*/documents/pubsub-guarantees-outbox-rows';
   const rule = { service: 'firestore', method: 'trigger', resource, times: 1 };
-  // The second copy tells that there was a first one, and neither is left to be sent again.
+  // The logged duplicate proves that the trigger fired. Neither copy should need a retry.
   stack.faults.set({ rules: [{ ...rule, action: { type: 'duplicate' } }] });
   await firestore.doc('pubsub-guarantees-outbox-rows/no-row-of-ours').set({ state: 'unknown' });
   for (let turn = 0; turn < 4_800 && stack.faults.log().length === 0; turn++) await wait(25);
@@ -166,7 +166,7 @@ test('an event of the outbox’s trigger is taken by the function saga', async (
     stack.faults.log().map(({ method, action }) => [method, action]),
     [['trigger', 'duplicate']],
   );
-  // A move waits for what is in flight.
+  // A clock move waits for requests in flight.
   await stack.clock.advance(1);
   stack.faults.clear();
   assert.deepEqual(
@@ -179,26 +179,26 @@ test('an event of the outbox’s trigger is taken by the function saga', async (
   assert.match(await refused.text(), /Header ce-type is missing\. Expected: google\.cloud\.firestore/);
 });
 
-test('a delayed message through the pipeline comes out once, however often it was published', async () => {
+test('pipeline delivers a delayed message once even if it is published three times', async () => {
   const attributes = { case: 'later once', dedupId: 'order-3', delay: '1' };
   await Promise.all([1, 2, 3].map(() => send('pipeline-in', { attributes })));
   await outcome('pipeline-out', 'later once', 1);
 });
 
-test('an invalid attribute goes to the dead letters with a reason', async () => {
+test('a message with an invalid attribute is dead-lettered with the reason', async () => {
   await send('delay-in', { attributes: { case: 'invalid', delay: 'soon' } });
   const [dead] = await outcome('dead-letters', 'invalid', 1);
   assert.equal(dead?.message.attributes['deadLetterReason'], 'INVALID_ATTRIBUTE');
   assert.match(dead?.message.attributes['deadLetterError'] ?? '', /Attribute delay is "soon"\. Expected:/);
 });
 
-test('a body that is no message is refused with one line', async () => {
+test('a function returns 400 for a body that is not a push message', async () => {
   const response = await fetch(stack.addresses.functions.dedup, { method: 'POST', body: '{"x":1}' });
   assert.equal(response.status, 400);
   assert.match(await response.text(), /Expected: /);
 });
 
-test('messages published while the functions are down come out after they are back', async () => {
+test('messages published while the functions are down are delivered after a restart', async () => {
   await stack.functions.kill();
   for (const url of Object.values(stack.addresses.functions)) await assert.rejects(fetch(url));
   await send('dedup-in', { attributes: { case: 'down', dedupId: 'order-4' } });
@@ -214,14 +214,14 @@ test('messages published while the functions are down come out after they are ba
   );
 });
 
-test('the control API shows the addresses and what the servers hold', async () => {
+test("GET /state returns the stack's addresses and resource counts", async () => {
   const response = await fetch(`${stack.addresses.control}/state`);
   const state = (await response.json()) as { addresses: unknown; pubsub: { topics: number } };
   assert.deepEqual(state.addresses, stack.addresses);
   assert.equal(state.pubsub.topics, 10);
 });
 
-test('publish, pull and acknowledge also work over REST', async () => {
+test('publishing over REST delivers the message and rejects invalid requests', async () => {
   const base = `${stack.addresses.control}/v1/projects/${stack.addresses.project}`;
   const call = async (
     path: string,
@@ -244,7 +244,7 @@ test('publish, pull and acknowledge also work over REST', async () => {
   assert.equal(await refused('topics', {}), 501);
 });
 
-test('a task with an OIDC token is dispatched with one that the key of the stack verifies', async (t) => {
+test("a task's OIDC token verifies with the key from /oidc/jwks", async (t) => {
   const { control, project } = stack.addresses;
   const seen = Promise.withResolvers<string>();
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -276,14 +276,14 @@ test('a task with an OIDC token is dispatched with one that the key of the stack
   assert.ok(verify('RSA-SHA256', signed, key, Buffer.from(signature, 'base64url')));
 });
 
-test('attributes come through REST as they are, whatever they are called', async () => {
+test('REST preserves attributes with names such as `seconds` or `ackId` and with empty values', async () => {
   const attributes = { seconds: '1', nanos: '2', empty: '', ackId: 'x' };
   const base = `${stack.addresses.control}/v1/projects/${stack.addresses.project}`;
   const post = (path: string, body: object) =>
     fetch(`${base}/${path}`, { method: 'POST', body: JSON.stringify(body) }).then((response) =>
       response.json(),
     );
-  // No client streams from this subscription: only what pulls here is given the message.
+  // No client streams from this subscription, so only the pull below receives the message.
   const [plain] = await client.topic('dead-letters').createSubscription('plain');
   await post('topics/dead-letters:publish', { messages: [{ attributes }] });
   const pulled = (await post('subscriptions/plain:pull', { maxMessages: 10 })) as {

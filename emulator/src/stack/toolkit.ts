@@ -111,7 +111,7 @@ async function started(options: Omit<ToolkitOptions, 'jobs'>, database?: JobsDat
   const outside = claims?.where ?? (database && 'the jobs are in Postgres');
   const running = await startTopology(topology, {
     ...rest,
-    // Terraform's `outbox_trigger` creates the same trigger, to a function that has the relay.
+    // Terraform's `outbox_trigger` creates the same trigger, which targets a function that runs the relay.
     functionTriggers: (urls) =>
       outboxTrigger ? [{ collection: OUTBOX_ROWS, url: `${urlOfFunction('saga', urls)}/outbox` }] : [],
     ...(outside !== undefined && {
@@ -125,7 +125,10 @@ async function started(options: Omit<ToolkitOptions, 'jobs'>, database?: JobsDat
   return { ...running, addresses: running.addresses as ToolkitAddresses };
 }
 
-/** Such a store outlives the stack, whose topics and messages are new each time. Each run has its own namespace in it. */
+/**
+ * An external claim store. It outlives the stack, whose topics and messages are new on every run, so each run uses its
+ * own namespace.
+ */
 type OutsideClaims = Readonly<{
   where: string;
   variables: Readonly<Record<string, string>>;

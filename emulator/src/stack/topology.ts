@@ -4,7 +4,10 @@ import { LISTENERS } from './services.ts';
 
 export type LocalSubscription = Subscription & Readonly<{ ordered?: boolean }>;
 
-/** A subscription that pushes dead letters to Desk. `consumer` owns those that do not name their consumer. */
+/**
+ * A subscription that pushes dead letters to Desk. `consumer` is the default for dead letters that do not name their
+ * consumer.
+ */
 export type DeskSubscription = Subscription & Readonly<{ consumer?: string }>;
 
 export type LocalTopology = Omit<Topology, 'subscriptions'> &
@@ -25,5 +28,8 @@ export function urlOfFunction(name: string, functions: FunctionUrls): string {
 export const subscriptionName = (project: string, id: string): string =>
   `projects/${project}/subscriptions/${id}`;
 
-/** The servers come first, then the republisher (its port is reserved even if nothing delays), then the functions. */
+/**
+ * The servers' ports come first, then the republisher's (reserved even if no function uses delays), then the
+ * functions'.
+ */
 export const portCount = (functions: number): number => LISTENERS.length + 1 + functions;

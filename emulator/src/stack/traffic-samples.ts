@@ -1,19 +1,25 @@
 /** Simulates Cloud Monitoring's subscription metrics. It takes a sample every five seconds and keeps one hour. */
 import type { PubsubLook } from '../pubsub/look.ts';
 
-/** `oldest` is in seconds; the last two are rates per second of real time. */
+/** `oldest` is in seconds. `acknowledged` and `retried` are rates per second of real time. */
 type Values = Readonly<Record<'backlog' | 'oldest' | 'acknowledged' | 'retried', number>>;
 type Sample = Values & Readonly<{ atMs: number; acks: number; failures: number }>;
 
 export type Samples = Readonly<{
-  /** Times on the stack's clock with their values, the oldest first. The last point of a level is its present value. */
+  /**
+   * Returns [time, value] pairs on the stack's clock, oldest first. For `backlog` and `oldest`, the last point is the
+   * current value.
+   */
   of(subscription: string, series: keyof Values): readonly (readonly [number, number])[];
   close(): Promise<void>;
 }>;
 
 const EVERY_SECONDS = 5;
 const KEPT = 720;
-/** Of messages that still wait, the failures of the oldest so many are counted; the others count when they end. */
+/**
+ * Failures are counted for at most this many of the oldest waiting messages. Other messages' failures count when those
+ * messages finish.
+ */
 const LOOKED_AT = 1_000;
 
 export function startSampling(
@@ -42,7 +48,7 @@ export function startSampling(
       acknowledged: rate(ended.acks, before.at(-1)?.acks),
       retried: rate(failures, before.at(-1)?.failures),
     };
-    // The clock may be frozen, and a reset takes it back.
+    // Drop samples that are not older than this sample, because the clock may be frozen or reset.
     return [...before.filter((each) => each.atMs < atMs), sample].slice(-KEPT);
   };
   const timer = setInterval(() => {

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { Injectable, type OnApplicationShutdown } from '@nestjs/common';
 
-/** Stands for a slow payment provider whose connection closes at shutdown. */
+/** Simulates a slow payment provider whose connection closes at shutdown. */
 @Injectable()
 export class Payments implements OnApplicationShutdown {
   async charge({ id, cents }: { id: string; cents: number }): Promise<void> {

@@ -1,12 +1,12 @@
 import type { OrmInboxOptions } from 'pubsub-guarantees/dedup/postgres-inbox';
 import type { OrmTransaction } from 'pubsub-guarantees/orm';
 
-/** One ORM, as the checks use it. */
+/** The interface through which the checks use an ORM. */
 export type Client<Tx = unknown> = {
   root: unknown;
   transact<Result>(work: (tx: Tx) => Promise<Result>): Promise<Result>;
   adapt(tx: Tx): OrmTransaction<Tx>;
-  /** The inbox's option. The types of the other members are checked against the type that it infers. */
+  /** The inbox's `transaction` option. It infers the transaction type that the other members are checked against. */
   transaction: OrmInboxOptions<Tx>['transaction'];
   /** Inserts an order with the ORM's own API. */
   insert(tx: Tx, id: string): PromiseLike<unknown>;

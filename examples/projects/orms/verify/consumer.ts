@@ -11,7 +11,8 @@ import { deliverOnce } from './delivery.ts';
 const [name = '', count, killPoint] = process.argv.slice(2);
 const client = await loadClient(name);
 
-// The third message dies here, while three others are at arbitrary points.
+// The process is killed when the third message reaches the kill point, while three other messages are at arbitrary
+// points.
 let visits = 0;
 function reach(point: string): void {
   if (point === killPoint && ++visits === 3) process.kill(process.pid, 'SIGKILL');
@@ -27,7 +28,7 @@ const store = postgresInbox(pool, {
     }),
 });
 const handler = inbox(store, { publisher, lease: '1s' })(async (message, { transaction, afterCommit }) => {
-  // No constraint hides a second effect.
+  // Use a unique ID, so that no constraint can hide a duplicate effect.
   await client.insert(transaction, `${message.id} ${randomUUID()}`);
   reach('written');
   afterCommit(() => reach('committed'));

@@ -1,4 +1,4 @@
-/** The inbox with hung handlers, database errors and a busy pool. */
+/** Tests the inbox with hung handlers, database errors and a busy pool. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
@@ -16,9 +16,11 @@ export function testAbandonedHandlers(name: string, client: Client): void {
   const store = () =>
     postgresInbox(pool, { outbox: rows, transaction: client.transaction, attemptTimeout: '300ms' });
 
-  test('hung handlers give their connections back', { skip: name === 'drizzle-unguarded' }, async () => {
+  test('hung handlers release their database connections after the attempt timeout', {
+    skip: name === 'drizzle-unguarded',
+  }, async () => {
     const hung = inbox(store())(() => new Promise(() => {}));
-    // More than the ten connections of a default pool.
+    // Twelve hung handlers exceed the ten connections of a default pool.
     for (const round of [1, 2, 3]) {
       const outcomes = await Promise.all([1, 2, 3, 4].map((n) => deliverOnce(hung, `hung ${round} ${n}`)));
       assert.deepEqual(new Set(outcomes.map(retryCode)), new Set(['TRANSACTION_TIMED_OUT']));
@@ -44,7 +46,7 @@ export function testAbandonedHandlers(name: string, client: Client): void {
   });
 }
 
-/** The insert of an order whose ID is a SQLSTATE fails with that state. */
+/** Makes the insert of an order fail with the SQLSTATE in the order's ID. */
 const FAILING_INSERTS = `create or replace function fail() returns trigger language plpgsql as $$ begin
     if new.id = 'disconnect' then perform pg_terminate_backend(pg_backend_pid()); end if;
     raise exception 'failed' using errcode = replace(new.id, 'commit ', '');
@@ -55,7 +57,7 @@ const FAILING_INSERTS = `create or replace function fail() returns trigger langu
 
 export function testDatabaseErrors(client: Client): void {
   for (const level of ['read committed', 'repeatable read', 'serializable']) {
-    test(`at ${level}, the inbox repeats a transaction unless the message caused its failure`, async (t) => {
+    test(`at ${level}, the inbox retries a transaction unless the message caused its failure`, async (t) => {
       await pool.query(FAILING_INSERTS);
       t.after(() => pool.query('drop function fail cascade'));
       const store = postgresInbox<unknown>(pool, {
@@ -92,7 +94,7 @@ const deliverUntilAcked = (handler: Handler, id: string) =>
   });
 
 export function testRecipeBurst(name: string): void {
-  test('the recipe handles a burst that exceeds the pool', async () => {
+  test('the recipe handles a burst of more orders than the pool has connections', async () => {
     const { placeOrder, recordPayment } = await import(`../src/${name}.ts`);
     const ids = Array.from({ length: 30 }, (_, index) => `burst ${index}`);
     await Promise.all(ids.map((id) => placeOrder(id)));
@@ -123,7 +125,7 @@ export function testPrisma(): void {
     assert.equal(retryCode(await deliverOnce(handler, 'expired')), 'TRANSACTION_TIMED_OUT');
   });
 
-  test('an extension that opens its own transactions is rejected before the handler runs', async () => {
+  test('a Prisma extension that opens its own transactions is rejected before the handler runs', async () => {
     const { prisma } = await import('../src/prisma.ts');
     const extended = prisma.$extends({
       query: { $allOperations: async ({ args, query }) => (await prisma.$transaction([query(args)]))[0] },

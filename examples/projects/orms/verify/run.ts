@@ -45,23 +45,23 @@ async function place(tx: unknown, id: string) {
   return box.send(client.adapt(tx), message(id), { sequenceKey: id });
 }
 
-// First, so that the stores have made no call yet.
+// This test runs first, before the stores have made any call.
 if (hasRecipe) testRecipeBurst(name);
 
-test('a commit gives the row, the message and the job', async () => {
-  // Text that an ORM could take for a placeholder, a date or JSON.
+test('a commit stores the order, the outbox message and the job', async () => {
+  // These IDs contain text that an ORM could mistake for a placeholder, a date or JSON.
   const ids = [`it's $1 ? \\? :a é😀`, '2030-01-01T00:00:00.000Z', '{"a":1}'];
   for (const id of ids) await (await client.transact((tx) => place(tx, id))).afterCommit();
   assert.deepEqual(await counts(), [3, 3, 3]);
   assert.deepEqual(await column(`select payload->>'id' from jobs.job order by id`), ids);
   assert.deepEqual(await column('select key from outbox.outbox_row order by created_ms'), ids);
-  // Messages of the burst may still be arriving.
+  // Ignore messages from the burst test, which may still be arriving.
   const own = () => received.filter((data) => !data.startsWith('burst'));
   await until(() => own().length === 3);
   assert.deepEqual(own().toSorted(), ids.toSorted());
 });
 
-test('a rollback gives none of them', async () => {
+test('a rollback stores no order, outbox message or job', async () => {
   const failing = client.transact(async (tx) => {
     await place(tx, 'a');
     throw new Error('changed my mind');
@@ -70,7 +70,7 @@ test('a rollback gives none of them', async () => {
   assert.deepEqual(await counts(), [0, 0, 0]);
 });
 
-test('concurrent sends in concurrent transactions number one stream without a gap', async () => {
+test('concurrent sends to one stream get consecutive sequence numbers', async () => {
   const send = (tx: unknown) =>
     box.send(client.adapt(tx), [message('a'), message('b')], { sequenceKey: 'k' });
   await Promise.all([1, 2, 3].map(() => client.transact((tx) => Promise.all([send(tx), send(tx)]))));
@@ -78,7 +78,7 @@ test('concurrent sends in concurrent transactions number one stream without a ga
   assert.deepEqual(numbers, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 });
 
-test('the root client, a missing adapter and reserve are rejected with the call to use', async () => {
+test('a root client, an unadapted transaction and reserve are rejected with the correct call to use', async () => {
   assert.throws(() => client.adapt(client.root), /not the root client\. Use /);
   await assert.rejects(queue.enqueue(client.root as never, job(1)), /pubsub-guarantees\/orm/);
   await client.transact(async (tx) => {
@@ -89,7 +89,7 @@ test('the root client, a missing adapter and reserve are rejected with the call 
   assert.deepEqual(await counts(), [0, 0, 0]);
 });
 
-test('a server error keeps its code through the ORM', async () => {
+test('a database error keeps its error code when it passes through the ORM', async () => {
   const unmigrated = outbox(
     postgresOutbox(pool, { projectId: 'shop', schema: 'nowhere', log: recorder([]) }),
   );
@@ -115,7 +115,7 @@ test('after a forgotten await, each write commits with its transaction or fails 
       () => true,
       () => false,
     );
-  // The transactions end after 0 to 11 more statements. Odd ones roll back. Each reuses the connection of the last.
+  // Each transaction ends after 0 to 11 more statements and reuses the previous connection. Odd rounds roll back.
   for (let round = 0; round < 24; round += 1) {
     const ended = client.transact(async (tx) => {
       sends.push(succeeds(logged.send(client.adapt(tx), message('a'), { sequenceKey: `${round}` })));
@@ -139,9 +139,9 @@ test('after a forgotten await, each write commits with its transaction or fails 
   t.diagnostic(`${failures.length} of 24 sends failed with an error`);
 });
 
-test('a late call neither commits by itself nor joins the next transaction', async () => {
+test('a write on a finished transaction fails, instead of committing or joining the next transaction', async () => {
   const { old, adapter } = await client.transact(async (tx) => ({ old: tx, adapter: client.adapt(tx) }));
-  // An adapter that is created after the end is the case that needs `guardPool`.
+  // Only `guardPool` catches an adapter that is created after its transaction has ended.
   const adapters = name === 'drizzle-unguarded' ? [() => adapter] : [() => adapter, () => client.adapt(old)];
   const writeLate = async () => {
     for (const late of adapters) {
@@ -159,7 +159,7 @@ test('a late call neither commits by itself nor joins the next transaction', asy
 
 const { transaction } = client;
 
-test('the inbox drops the writes of a handler that throws, and runs a duplicate once', async () => {
+test('the inbox rolls back the writes of a handler that throws, and skips a duplicate after success', async () => {
   let calls = 0;
   const handler = inbox(postgresInbox(pool, { outbox: rows, transaction }))(async (_, context) => {
     await place(context.transaction, `call ${++calls}`);
@@ -214,7 +214,7 @@ test('the recipe places an order and records a payment once', { skip: !hasRecipe
   await until(() => received.includes('book'));
 });
 
-test('the inbox has one effect per message under SIGKILL', async () => {
+test("the inbox applies each message's effect exactly once if the consumer is killed with SIGKILL", async () => {
   const ids = Array.from({ length: 40 }, (_, index) => `m${index}`);
   for (const point of ['written', 'recorded', 'committed', 'never']) {
     const args = [`${import.meta.dirname}/consumer.ts`, name, `${ids.length}`, point];

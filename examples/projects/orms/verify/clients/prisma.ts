@@ -2,7 +2,7 @@ import { fromPrisma } from 'pubsub-guarantees/orm';
 import { prisma } from '../../src/prisma.ts';
 import { defineClient } from '../client.ts';
 
-/** As in the recipe. */
+/** The same timeout as in the recipe. */
 const limits = { timeout: 65_000 };
 
 export const client = defineClient({
