@@ -151,12 +151,17 @@ test("Google's client resumes a listener after a cut fault and sees the latest v
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test('an injected UNIMPLEMENTED error is not counted as an unimplemented method', async (t) => {
+test('an injected UNIMPLEMENTED error is not counted as an unimplemented call', async (t) => {
   const { call, set, server } = await faulty(t, {
     method: 'Commit',
     action: { type: 'fail', code: 'UNIMPLEMENTED' },
   });
   await assert.rejects(call('Commit', set), { code: 12 });
+  assert.deepEqual(server.unimplemented(), {});
+});
+
+test('a call to an unimplemented method is counted by method name', async (t) => {
+  const { call, server } = await faulty(t);
   await assert.rejects(call('ExecutePipeline', { database: ROOT }), { code: 12 });
   assert.deepEqual(server.unimplemented(), { 'google.firestore.v1.Firestore/ExecutePipeline': 1 });
 });

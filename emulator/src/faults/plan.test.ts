@@ -215,8 +215,11 @@ test('a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () 
   assert.equal(hits(1, 1).length, 1_000);
 });
 
-test('the affected calls are repeatable, and change with the seed, resource or rule index', () => {
+test('the same seed, resource and rule hit the same calls', () => {
   assert.deepEqual(hits(7, 0.2), hits(7, 0.2));
+});
+
+test('a different seed, resource or rule hits different calls', () => {
   for (const other of [hits(8, 0.2), hits(-7, 0.2), hits(7, 0.2, 'u'), hits(7, 0.2, 't', 1)]) {
     assert.notDeepEqual(other, hits(7, 0.2));
   }

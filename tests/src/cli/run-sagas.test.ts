@@ -102,7 +102,7 @@ suite('sagas on the local stack', () => {
   const reply = (id: string, step: string, sagaOutcome: string, more: Record<string, string> = {}) =>
     publish('trip', id, { sagaAction: 'do', sagaStep: step, sagaAttempt: '1', sagaOutcome, ...more });
 
-  test('sagas list and inspect show a running saga, and an unknown saga gives a one-line error', async () => {
+  test('sagas list and inspect show only existing instances that match the arguments', async () => {
     await start('t1');
     await seen('t1', 'hotel', 'doing');
     const list = await run('list', '--state', 'running', '--version', '1');

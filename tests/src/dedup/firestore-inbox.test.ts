@@ -149,7 +149,7 @@ test('the inbox adds two commits for a new message, and one commit and one read 
   assert.deepEqual(calls, { batchGetDocuments: 2, commit: 3 });
 });
 
-test('outgoing messages add one commit, and a duplicate adds one query for unpublished rows', async (t) => {
+test('outgoing messages cost one extra commit, or one extra query for a duplicate', async (t) => {
   const publisher = memoryPublisher();
   const message = { topic: 'out', data: Buffer.from('x'), attributes: {} };
   const { deliver, calls } = await bank(t, {

@@ -126,7 +126,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('tidy deletes a row one day after it expires, and finds expired rows by index', async () => {
+    test('tidy uses an index to delete rows one day after they expire', async () => {
       const store = open();
       const asked = request({ leaseMs: 1_000, retentionMs: DAY_MS });
       await store.complete((await claimed(store, asked)).held);

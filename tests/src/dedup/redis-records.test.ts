@@ -100,7 +100,7 @@ if (!hasRedisServer()) {
         }));
     }
 
-    test("complete is idempotent, and returns 'stolen' for a claim that was taken over", () =>
+    test('a repeated complete succeeds only for the claim that completed the key', () =>
       withStore(async (redis, store) => {
         const asked = hashed({ messageId: randomUUID() });
         const first = await claimed(store, asked);

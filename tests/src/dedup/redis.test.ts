@@ -260,7 +260,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(held), 'completed');
       }));
 
-    test('B44: a lost key can be claimed again, and evictionWarning reports an evicting policy', () =>
+    test('B44: key eviction causes only a rerun and a warning about the policy', () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await store.complete(held);

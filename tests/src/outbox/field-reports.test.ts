@@ -70,11 +70,16 @@ test('B12: a repeated call with the same ID returns the original numbers and add
   assert.deepEqual(texts(), ['a']);
 });
 
-test('B14: a caller that loses to contention on one key gets an error and uses no sequence number', async () => {
+async function afterContention() {
   const { add, clock, store } = world({ maxAttempts: 1 });
   const count = 50;
   const all = Array.from({ length: count }, (_, index) => index);
   const settled = await clock.until(Promise.allSettled(all.map((index) => add(`one ${index}`, K))));
+  return { add, clock, store, all, settled };
+}
+
+test('B14: a caller that loses to contention on one key gets an error and uses no sequence number', async () => {
+  const { add, store, settled } = await afterContention();
   const lost = settled.flatMap((one) => (one.status === 'rejected' ? [codeOf(one.reason)] : []));
   const numbers = settled.flatMap((one) => (one.status === 'fulfilled' ? one.value.numbers : []));
   assert.deepEqual([...new Set(lost)], ['TRANSACTION_CONTENTION']);
@@ -83,9 +88,15 @@ test('B14: a caller that loses to contention on one key gets an error and uses n
     numbers.map((_, index) => index + 1),
   );
   assert.deepEqual((await add('next', K)).numbers, [numbers.length + 1]);
+  assert.equal(store.rows().length, numbers.length + 1);
+});
+
+test('B14: contention on one key does not affect other keys', async () => {
+  const { add, clock, store, all } = await afterContention();
+  const before = store.rows().length;
   const own = all.map((index) => add(`own ${index}`, { sequenceKey: `own ${index}` }));
   assert.ok((await clock.until(Promise.all(own))).every((added) => added.numbers[0] === 1));
-  assert.equal(store.rows().length, numbers.length + 1 + count);
+  assert.equal(store.rows().length, before + all.length);
 });
 
 test('B16: a slow transaction that commits last gets the higher number and is still published', async () => {

@@ -45,7 +45,7 @@ function setUp(
   return { sdk, clock, run, values };
 }
 
-test('dedup metrics count outcomes by reason and time the store calls and the handler', async (t) => {
+async function afterMixedOutcomes(t: TestContext) {
   const { sdk, clock, run, values } = setUp(t);
   const slow: Handler = async () => sleep(clock, 2_000).then(() => ack());
   await clock.until(run(slow, 'a'));
@@ -55,6 +55,11 @@ test('dedup metrics count outcomes by reason and time the store calls and the ha
   await run(async () => Promise.reject(new Error('a text of its own')), 'd');
   const codes = new PermanentError('order 4711 is bad', 'x');
   await run(async () => deadLetter(codes), 'e');
+  return { sdk, values };
+}
+
+test('dedup outcomes are counted by stage, kind and reason', async (t) => {
+  const { values } = await afterMixedOutcomes(t);
   assert.deepEqual(await values('outcomes'), [
     { ...once, ...reason('ack', 'handled'), value: 1 },
     { ...once, ...reason('ack', 'duplicate'), value: 1 },
@@ -63,8 +68,16 @@ test('dedup metrics count outcomes by reason and time the store calls and the ha
     { ...once, ...reason('retry', 'Error'), value: 1 },
     { ...once, ...reason('dead_letter', '_OTHER'), value: 1 },
   ]);
+});
+
+test('the handler duration is recorded in seconds', async (t) => {
+  const { sdk } = await afterMixedOutcomes(t);
   const [handled] = await sdk.points('pubsub_guarantees.handler.duration');
   assert.deepEqual([handled?.value, handled?.sum, handled?.unit], [1, 2, 's']);
+});
+
+test('claim store calls are timed by operation and result', async (t) => {
+  const { values } = await afterMixedOutcomes(t);
   const answers = await values('claim_store.duration');
   const of = (operation: string, answer: string): unknown =>
     answers.find(

@@ -124,19 +124,20 @@ test('googclient_traceparent is used as the parent span and is not forwarded', a
   assert.equal(attributes['traceparent'], `00-${TRACE}-${idOf(named('send out'))}-01`);
 });
 
-test("a delivery starts a trace without a traceparent, and otherwise links to the request's span", async () => {
+test('a delivery without trace context starts a new trace', async () => {
   const { endpoint } = setUp(() => async () => ack());
   await endpoint(push({}));
   assert.equal(parentOf(named('process orders')), undefined);
+});
+
+test("a delivery with trace context links to the request's active span", async () => {
+  const { endpoint } = setUp(() => async () => ack());
   const around = { traceId: '1'.repeat(32), spanId: '2'.repeat(16), traceFlags: 1 };
   await context.with(trace.setSpanContext(ROOT_CONTEXT, around), () =>
     endpoint(push({ traceparent: PARENT }, '43')),
   );
-  const second = sdk.spans().at(-1)!;
-  assert.deepEqual(
-    [parentOf(second), second.links.map((link) => link.context.spanId)],
-    [SPAN, [around.spanId]],
-  );
+  const span = sdk.spans().at(-1)!;
+  assert.deepEqual([parentOf(span), span.links.map((link) => link.context.spanId)], [SPAN, [around.spanId]]);
 });
 
 test('a delayed message keeps its trace through the task, the republisher and the publish', async () => {

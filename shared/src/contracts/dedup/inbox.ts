@@ -134,7 +134,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('an expired claim can still commit, but a claim with an outdated revision cannot', async () => {
+    test('a claim can commit only with its current revision, even after it has expired', async () => {
       const account = fresh();
       const first = await claimed(store, request({ leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
