@@ -10,7 +10,7 @@ import {
   type AcceptedTokens,
   type KeyReader,
   tokenVerifier,
-  type Verdict,
+  type TokenVerification,
 } from 'pubsub-guarantees/internal/google-token';
 
 export type Callers = Readonly<{
@@ -30,7 +30,7 @@ export function authentication(
   callers: Callers,
   keys: KeyReader,
   monotonic: () => number = () => performance.now(),
-): (headers: Headers) => Promise<Verdict> {
+): (headers: Headers) => Promise<TokenVerification> {
   const { appEngine, oidc } = callers;
   const verify = oidc && tokenVerifier(oidc, keys, { now: () => Date.now(), monotonic });
   return async (headers) => {

@@ -50,23 +50,23 @@ export type Config = Readonly<{
 
 /** Throws ConfigError. */
 export function readConfig(environment: Environment): Config {
-  const local = emulators(environment);
+  const emulatorHosts = emulators(environment);
   const project = projectOf(environment);
   const topics = required(environment, 'ALLOWED_TOPICS', 'topic IDs or full names, separated by commas');
-  const maxAttempts = number(environment, 'QUEUE_MAX_ATTEMPTS', 1, 1_000_000);
+  const maxAttempts = readInteger(environment, 'QUEUE_MAX_ATTEMPTS', 1, 1_000_000);
   const queues = delayQueues(environment, project);
   const callers = readCallers(environment, [...queues, ...drainingQueues(environment, project)]);
   return {
     project,
-    port: number(environment, 'PORT', 0, 65_535) ?? 8080,
-    ...(local.tasks !== undefined && { host: '127.0.0.1' }),
-    emulators: local,
+    port: readInteger(environment, 'PORT', 0, 65_535) ?? 8080,
+    ...(emulatorHosts.tasks !== undefined && { host: '127.0.0.1' }),
+    emulators: emulatorHosts,
     allowedTopics: topics
       .split(',')
       .map((name) => fullName(project, 'topics', 'ALLOWED_TOPICS', name.trim())),
     deadLetterTopic: topic(environment, project, 'DEAD_LETTER_TOPIC'),
     queues,
-    target: target(environment, callers),
+    target: readTarget(environment, callers),
     callers,
     firestore: firestoreNames(environment),
     maxBytesInFlight: maxBytesInFlight(environment),
@@ -74,24 +74,28 @@ export function readConfig(environment: Environment): Config {
   };
 }
 
-function readCallers(environment: Environment, calling: readonly string[]): Callers {
+function readCallers(environment: Environment, callingQueues: readonly string[]): Callers {
   // App Engine strips its own headers from external requests. Cloud Run, which sets K_SERVICE, does not, so those
   // headers cannot be trusted there.
   const isOnAppEngine =
     optional(environment, 'GAE_ENV') === 'standard' && optional(environment, 'K_SERVICE') === undefined;
   // The header contains only the queue ID.
-  const ids = calling.map((name) => name.slice(name.lastIndexOf('/') + 1));
+  const ids = callingQueues.map((name) => name.slice(name.lastIndexOf('/') + 1));
   const appEngine: Callers['appEngine'] = isOnAppEngine ? { queues: ids } : false;
   const audience = optional(environment, 'OIDC_AUDIENCE');
   const serviceAccount = optional(environment, 'OIDC_SERVICE_ACCOUNT');
   if (isOnAppEngine && audience === undefined && serviceAccount === undefined) return { appEngine };
-  const where = isOnAppEngine ? 'together with the other OIDC variable' : 'outside App Engine';
-  const accounts = `the email address of the calling service account (needed ${where})`;
+  const whenRequired = isOnAppEngine ? 'together with the other OIDC variable' : 'outside App Engine';
+  const accountsDescription = `the email address of the calling service account (needed ${whenRequired})`;
   return {
     appEngine,
     oidc: {
-      audiences: list(environment, 'OIDC_AUDIENCE', `the audience of the queue's tokens (needed ${where})`),
-      serviceAccounts: list(environment, 'OIDC_SERVICE_ACCOUNT', accounts).map((value) =>
+      audiences: readList(
+        environment,
+        'OIDC_AUDIENCE',
+        `the audience of the queue's tokens (needed ${whenRequired})`,
+      ),
+      serviceAccounts: readList(environment, 'OIDC_SERVICE_ACCOUNT', accountsDescription).map((value) =>
         email('OIDC_SERVICE_ACCOUNT', value),
       ),
     },
@@ -99,7 +103,7 @@ function readCallers(environment: Environment, calling: readonly string[]): Call
 }
 
 /** New tasks use the first value. All values are accepted. */
-function list(environment: Environment, variable: string, accepted: string): readonly string[] {
+function readList(environment: Environment, variable: string, accepted: string): readonly string[] {
   const values = required(environment, variable, accepted)
     .split(',')
     .map((value) => value.trim());
@@ -107,7 +111,7 @@ function list(environment: Environment, variable: string, accepted: string): rea
   return values;
 }
 
-function target(environment: Environment, { appEngine, oidc }: Callers): Config['target'] {
+function readTarget(environment: Environment, { appEngine, oidc }: Callers): Config['target'] {
   const url = optional(environment, 'REPUBLISHER_URL');
   const service = republisherService(environment);
   if (url !== undefined && service !== undefined) {
@@ -122,8 +126,8 @@ function target(environment: Environment, { appEngine, oidc }: Callers): Config[
         'no value on App Engine, unless OIDC_SERVICE_ACCOUNT is set',
       );
     }
-    const own = service ?? optional(environment, 'GAE_SERVICE');
-    return { appEngine: own === undefined ? {} : { service: own } };
+    const targetService = service ?? optional(environment, 'GAE_SERVICE');
+    return { appEngine: targetService === undefined ? {} : { service: targetService } };
   }
   if (service !== undefined) throw bad('REPUBLISHER_SERVICE', service, 'no value outside App Engine');
   if (oidc === undefined) {
@@ -137,7 +141,7 @@ function target(environment: Environment, { appEngine, oidc }: Callers): Config[
   if (url === undefined && !isHttpUrl(audience)) {
     throw bad('REPUBLISHER_URL', url, 'the https URL at which the queue calls this republisher');
   }
-  const called = calledUrl(environment, 'REPUBLISHER_URL', url ?? audience);
+  const targetUrl = calledUrl(environment, 'REPUBLISHER_URL', url ?? audience);
   const serviceAccount = account ?? oidc.serviceAccounts[0] ?? '';
   if (!oidc.serviceAccounts.includes(serviceAccount)) {
     throw bad(
@@ -146,10 +150,15 @@ function target(environment: Environment, { appEngine, oidc }: Callers): Config[
       'an account in OIDC_SERVICE_ACCOUNT, or no value',
     );
   }
-  return { url: called, serviceAccount, audience };
+  return { url: targetUrl, serviceAccount, audience };
 }
 
-function number(environment: Environment, variable: string, from: number, to: number): number | undefined {
+function readInteger(
+  environment: Environment,
+  variable: string,
+  from: number,
+  to: number,
+): number | undefined {
   const value = optional(environment, variable);
   if (value === undefined) return undefined;
   if (!/^[0-9]{1,7}$/.test(value) || Number(value) < from || Number(value) > to) {

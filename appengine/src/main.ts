@@ -14,20 +14,20 @@ async function main(): Promise<void> {
     projectId: config.project,
     labels: { consumer: 'republisher' },
   });
-  const running = await start(config, systemClock(), log);
-  log.info('listening', { port: running.port });
+  const server = await start(config, systemClock(), log);
+  log.info('listening', { port: server.port });
   let stopping = false;
   const stop = (): void => {
     if (stopping) return;
     stopping = true;
-    const tooLate = (): void => {
+    const exitOnTimeout = (): void => {
       log.error('The process did not stop in time.');
       process.exit(1);
     };
     const { finishMs, respondMs } = shutdownLimits(config);
     // The timers are nested so that a process that got no CPU in the first period still has all of the second.
-    setTimeout(() => setTimeout(tooLate, respondMs).unref(), finishMs).unref();
-    running.close().catch((error: unknown) => {
+    setTimeout(() => setTimeout(exitOnTimeout, respondMs).unref(), finishMs).unref();
+    server.close().catch((error: unknown) => {
       log.error('The process did not stop cleanly.', { error: describeError(error) });
       process.exitCode = 1;
     });

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { turnsDuring } from 'pubsub-guarantees-emulator';
 import { silent } from 'pubsub-guarantees';
 import { authentication } from './auth.ts';
-import { type Republish, type Running, startServer } from './server.ts';
+import { type Republish, type RunningServer, startServer } from './server.ts';
 
 type TaskRequest = Parameters<Republish>[0];
 type TaskAnswer = Awaited<ReturnType<Republish>>;
@@ -39,7 +39,7 @@ async function server(answer: (request: TaskRequest) => Promise<TaskAnswer> = as
 }
 
 function call(
-  { port }: Running,
+  { port }: RunningServer,
   options: {
     method?: string;
     path?: string;

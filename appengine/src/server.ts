@@ -10,13 +10,13 @@ import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { republish } from 'pubsub-guarantees/delay';
 import type { BytesInFlight } from 'pubsub-guarantees/receive';
 import { taskHeaders } from 'pubsub-guarantees/tasks';
-import type { Verdict } from 'pubsub-guarantees/internal/google-token';
+import type { TokenVerification } from 'pubsub-guarantees/internal/google-token';
 
 /** The handler of one task. */
 export type Republish = ReturnType<typeof republish>;
 
 export type ServerPorts = Readonly<{
-  authenticate: (headers: IncomingMessage['headers']) => Promise<Verdict>;
+  authenticate: (headers: IncomingMessage['headers']) => Promise<TokenVerification>;
   republish: Republish;
   log: Log;
   /** Limits the bytes in flight. If absent, there is no limit. */
@@ -30,7 +30,7 @@ export type ServerOptions = Readonly<{
   host?: string;
 }>;
 
-export type Running = Readonly<{ port: number; close(): Promise<void> }>;
+export type RunningServer = Readonly<{ port: number; close(): Promise<void> }>;
 
 /**
  * Eight times the largest task, and still small enough for a dead letter. Cloud Tasks cannot send more, so status 413
@@ -41,7 +41,7 @@ const MAX_BODY_BYTES = 8 * 1_048_576;
 /**
  * Cloud Run reserves paths that end in `z` (https://cloud.google.com/run/docs/known-issues), so use `/health` there.
  */
-const PAGES: ReadonlySet<string> = new Set([
+const HEALTH_PATHS: ReadonlySet<string> = new Set([
   '/health',
   '/healthz',
   '/_ah/warmup',
@@ -51,14 +51,14 @@ const PAGES: ReadonlySet<string> = new Set([
 ]);
 
 /** Rejects with an error that names the port if it cannot listen. */
-export async function startServer(ports: ServerPorts, { port, host }: ServerOptions): Promise<Running> {
+export async function startServer(ports: ServerPorts, { port, host }: ServerOptions): Promise<RunningServer> {
   let closing = false;
   const server = createServer((request, response) => {
     // A connection that is kept alive would delay the end until it times out.
     response.once('close', () => {
       if (closing) setImmediate(() => server.closeIdleConnections());
     });
-    answer(ports, request, response).catch((error: unknown) => {
+    handleRequest(ports, request, response).catch((error: unknown) => {
       ports.log.error('A request failed.', { error: describeError(error) });
       send(response, 409, 'failed');
     });
@@ -83,41 +83,45 @@ function listen(server: Server, port: number, host: string | undefined): Promise
   });
 }
 
-async function answer(ports: ServerPorts, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function handleRequest(
+  ports: ServerPorts,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const { authenticate, log } = ports;
   const path = request.url?.split('?', 1)[0] ?? '';
-  if (PAGES.has(path)) return send(response, 200, 'ok');
+  if (HEALTH_PATHS.has(path)) return send(response, 200, 'ok');
   if (path !== '/republish') return send(response, 404, 'not found');
   if (request.method !== 'POST') {
     response.setHeader('Allow', 'POST');
     return send(response, 405, 'only POST');
   }
-  const verdict = await authenticate(request.headers);
-  if (!verdict.allowed) {
-    const { status, reason, proof } = verdict;
+  const authResult = await authenticate(request.headers);
+  if (!authResult.allowed) {
+    const { status, reason, proof } = authResult;
     // Only invalid credentials trigger an alert. An anonymous request does not mean that a message is late.
     log.warn('Rejected a caller that failed authentication.', {
       ...(proof === 'refused' && { event: 'caller_refused' }),
       status,
       reason,
     });
-    return refuse(response, status, reason);
+    return rejectAndClose(response, status, reason);
   }
-  const run = (): Promise<void> => answerTask(ports, request, response);
+  const run = (): Promise<void> => handleTask(ports, request, response);
   await (ports.room === undefined ? run() : ports.room.during(run));
 }
 
-async function answerTask(
+async function handleTask(
   { republish, room, log }: ServerPorts,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const body = await read(request, (bytes) => room?.take(bytes) ?? true);
+  const body = await readBody(request, (bytes) => room?.take(bytes) ?? true);
   // On App Engine only 503 makes Cloud Tasks slow the queue down.
-  if (body === 'no room') return refuse(response, 503, 'Too many bytes are in flight. Retry later.');
+  if (body === 'no room') return rejectAndClose(response, 503, 'Too many bytes are in flight. Retry later.');
   if (body === undefined) {
     log.error('Rejected a request whose body is larger than any task.', { acceptedBytes: MAX_BODY_BYTES });
-    return refuse(response, 413, `The body must be at most ${MAX_BODY_BYTES} bytes.`);
+    return rejectAndClose(response, 413, `The body must be at most ${MAX_BODY_BYTES} bytes.`);
   }
   const { status } = await republish({ body, ...taskHeaders(request.headers) });
   send(
@@ -128,28 +132,28 @@ async function answerTask(
 }
 
 /** Returns the body, undefined if it is too large, or `no room` if `take` rejects its bytes. */
-async function read(
+async function readBody(
   request: IncomingMessage,
-  take: (bytes: number) => boolean,
+  reserveBytes: (bytes: number) => boolean,
 ): Promise<Buffer | 'no room' | undefined> {
-  const declared = Number(request.headers['content-length'] ?? Number.NaN);
-  if (declared > MAX_BODY_BYTES) return undefined;
-  const isKnown = declared >= 0;
-  if (isKnown && !take(declared)) return 'no room';
+  const contentLength = Number(request.headers['content-length'] ?? Number.NaN);
+  if (contentLength > MAX_BODY_BYTES) return undefined;
+  const hasContentLength = contentLength >= 0;
+  if (hasContentLength && !reserveBytes(contentLength)) return 'no room';
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Keep the socket open after an early return, so that the response can be sent.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > MAX_BODY_BYTES) return undefined;
-    if (!isKnown && !take(chunk.length)) return 'no room';
+    if (!hasContentLength && !reserveBytes(chunk.length)) return 'no room';
     chunks.push(chunk);
   }
   return Buffer.concat(chunks, bytes);
 }
 
 /** Responds and closes the connection without reading the rest of the body. */
-function refuse(response: ServerResponse, status: number, text: string): void {
+function rejectAndClose(response: ServerResponse, status: number, text: string): void {
   response.setHeader('Connection', 'close');
   send(response, status, text);
 }

@@ -17,7 +17,7 @@ import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publis
 import { authentication } from './auth.ts';
 import type { Config } from './config.ts';
 import { googleKeys, type KeyReader } from 'pubsub-guarantees/internal/google-token';
-import { type Running, startServer } from './server.ts';
+import { type RunningServer, startServer } from './server.ts';
 import { shutdownLimits } from './shutdown.ts';
 
 export async function start(
@@ -25,30 +25,30 @@ export async function start(
   clock: Clock,
   log: Log,
   keys: KeyReader = googleKeys(),
-): Promise<Running> {
+): Promise<RunningServer> {
   const stop = new AbortController();
-  const cutOff = new AbortController();
+  const abortPublishes = new AbortController();
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
-  const connected = pubsubPublisher(pubsub, { log });
-  const publisher = untilStopped(connected, cutOff.signal);
+  const rawPublisher = pubsubPublisher(pubsub, { log });
+  const publisher = untilStopped(rawPublisher, abortPublishes.signal);
   const tasks = taskCreator({ projectId: config.project, emulatorHost: config.emulators.tasks });
   const { collectionPrefix } = config.firestore;
   const firestore = lazyFirestore(config);
-  const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'republish' });
-  const release = async (): Promise<void> => {
-    await connected.close();
+  const byteLimiter = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'republish' });
+  const closeClients = async (): Promise<void> => {
+    await rawPublisher.close();
     await Promise.all([pubsub.close(), tasks.close(), firestore.terminate()]);
   };
   try {
     const { queues, target } = config;
-    const named = queues.map((queue) => ({
+    const namedQueues = queues.map((queue) => ({
       name: queue,
       queue: cloudTasksQueue(tasks, { queue, target, clock }),
     }));
-    const answer = republish(
+    const taskHandler = republish(
       {
         publisher,
-        queue: severalQueues(named),
+        queue: severalQueues(namedQueues),
         deadLetters: deadLettering(publisher, config.deadLetterTopic),
       },
       {
@@ -70,7 +70,7 @@ export async function start(
               clock,
             });
           }),
-          room,
+          byteLimiter,
         ),
         allowedTopics: config.allowedTopics,
         stop: stop.signal,
@@ -80,8 +80,8 @@ export async function start(
     const server = await startServer(
       {
         authenticate: authentication(config.callers, keys),
-        republish: answer,
-        room,
+        republish: taskHandler,
+        room: byteLimiter,
         log,
       },
       { port: config.port, ...(config.host !== undefined && { host: config.host }) },
@@ -90,14 +90,14 @@ export async function start(
       port: server.port,
       async close() {
         stop.abort();
-        const timer = setTimeout(() => cutOff.abort(), shutdownLimits(config).finishMs);
+        const timer = setTimeout(() => abortPublishes.abort(), shutdownLimits(config).finishMs);
         await server.close();
         clearTimeout(timer);
-        await release();
+        await closeClients();
       },
     };
   } catch (error) {
-    await release();
+    await closeClients();
     throw error;
   }
 }
@@ -107,15 +107,15 @@ function lazyFirestore({ project, firestore }: Config): Readonly<{
   client(): Promise<Firestore>;
   terminate(): Promise<void>;
 }> {
-  let made: Promise<Firestore> | undefined;
+  let clientPromise: Promise<Firestore> | undefined;
   return {
     client() {
-      made ??= import('@google-cloud/firestore').then(
+      clientPromise ??= import('@google-cloud/firestore').then(
         ({ Firestore }) =>
           new Firestore({ projectId: project, databaseId: firestore.database, ...GRPC_KEEPALIVE }),
       );
-      return made;
+      return clientPromise;
     },
-    terminate: async () => (await made)?.terminate(),
+    terminate: async () => (await clientPromise)?.terminate(),
   };
 }

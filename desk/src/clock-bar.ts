@@ -1,11 +1,11 @@
 /** The local stack's clock and the buttons that move it, shown above every page. */
 import { html } from 'hono/html';
 import type { Html } from './html.ts';
-import { lengthOf, utc } from './show.ts';
+import { formatDuration, formatUtc } from './show.ts';
 
 export type StackTime = Readonly<{ nowMs: number; isFrozen: boolean }>;
 
-const STEPS = [
+const ADVANCE_STEPS = [
   ['1m', '+1 min'],
   ['1h', '+1 hour'],
   ['1d', '+1 day'],
@@ -15,17 +15,19 @@ const STEPS = [
 export function clockBar({ nowMs, isFrozen }: StackTime, address: string): Html {
   const aheadMs = nowMs - Date.now();
   const offset =
-    Math.abs(aheadMs) < 2_000 ? 'real time' : `${lengthOf(aheadMs)} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
+    Math.abs(aheadMs) < 2_000
+      ? 'real time'
+      : `${formatDuration(aheadMs)} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
   const form = (action: string, content: Html | readonly Html[]): Html =>
     html`<form method="post" action="/desk/clock/${action}" class="row"><input type="hidden" name="back" value="${address}">${content}</form>`;
   return html`<section class="clock" aria-label="Stack clock">
-<p data-live="time"><time datetime="${new Date(nowMs).toISOString()}">${utc(nowMs)}</time>
+<p data-live="time"><time datetime="${new Date(nowMs).toISOString()}">${formatUtc(nowMs)}</time>
 <span class="quiet">${isFrozen && 'frozen, '}${offset}</span></p>
 <button class="opener" popovertarget="clock">Move clock</button>
 <div id="clock" popover>
 ${form(
   'advance',
-  STEPS.map(([by, label]) => html`<button name="by" value="${by}">${label}</button>`),
+  ADVANCE_STEPS.map(([by, label]) => html`<button name="by" value="${by}">${label}</button>`),
 )}
 ${form(
   'advance',

@@ -11,18 +11,18 @@ export type Notices = Readonly<{
   of(name: string | undefined): Notice | undefined;
 }>;
 
-const MAX_KEPT = 100;
+const MAX_NOTICES = 100;
 
 export function notices(): Notices {
-  const kept = new Map<string, Notice>();
+  const noticesById = new Map<string, Notice>();
   return {
     add(notice) {
       const name = randomUUID();
-      kept.set(name, notice);
-      const [oldest] = kept.keys();
-      if (kept.size > MAX_KEPT && oldest !== undefined) kept.delete(oldest);
+      noticesById.set(name, notice);
+      const [oldest] = noticesById.keys();
+      if (noticesById.size > MAX_NOTICES && oldest !== undefined) noticesById.delete(oldest);
       return name;
     },
-    of: (name) => (name === undefined ? undefined : kept.get(name)),
+    of: (name) => (name === undefined ? undefined : noticesById.get(name)),
   };
 }

@@ -7,7 +7,7 @@ import type { Attention } from 'pubsub-guarantees/internal/attention';
 import { clockBar, type StackTime } from './clock-bar.ts';
 import type { Html } from './html.ts';
 import { drawMenu } from './menu.ts';
-import { utc, visible } from './show.ts';
+import { formatUtc, escapeInvisible } from './show.ts';
 
 export { pathOf } from './menu.ts';
 
@@ -29,7 +29,7 @@ export type Frame = Readonly<{
 export async function page(frame: Frame, content: Html | readonly Html[]): Promise<string> {
   const { title, address, brand, stack, counts, notice } = frame;
   const { menu, tabs } = drawMenu(address, stack !== undefined, counts);
-  const whole = await html`<!doctype html>
+  const pageHtml = await html`<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
@@ -56,7 +56,7 @@ ${content}
 </main>
 </body>
 </html>`;
-  return visible(whole);
+  return escapeInvisible(pageHtml);
 }
 
 const noticeOf = ({ kind, text }: Notice): Html =>
@@ -66,17 +66,17 @@ const noticeOf = ({ kind, text }: Notice): Html =>
 
 /** A line may break only between the date and the time. */
 export function timeHtml(ms: number): Html {
-  const [day, ...time] = utc(ms).split(' ');
+  const [day, ...time] = formatUtc(ms).split(' ');
   return html`<time datetime="${new Date(ms).toISOString()}"><span class="whole">${day}</span> <span class="whole">${time.join(' ')}</span></time>`;
 }
 
 /** Marks a part that refreshes while the page is visible. `name` must be unique on the page. */
-export const live = (name: string, content: Html | readonly Html[]): Html =>
+export const liveRegion = (name: string, content: Html | readonly Html[]): Html =>
   html`<div data-live="${name}">${content}</div>`;
 
 /** A titled card whose content refreshes. */
 export const liveSection = (name: string, title: string, content: Html | readonly Html[]): Html =>
-  html`<section aria-labelledby="${name}"><h2 id="${name}">${title}</h2>${live(name, content)}</section>`;
+  html`<section aria-labelledby="${name}"><h2 id="${name}">${title}</h2>${liveRegion(name, content)}</section>`;
 
 /**
  * On a narrow screen each row becomes a block and each cell shows its column's name. The roles are explicit because

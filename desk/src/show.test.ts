@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { lengthOf, preview, relative, size, utc, valueText, visible } from './show.ts';
+import {
+  formatDuration,
+  preview,
+  formatRelativeTime,
+  formatSize,
+  formatUtc,
+  valueText,
+  escapeInvisible,
+} from './show.ts';
 
 const shown = (text: string | Uint8Array) => preview(typeof text === 'string' ? Buffer.from(text) : text);
 
@@ -23,24 +31,28 @@ test('preview truncates long text, even if the byte limit splits a character', (
 });
 
 test('control characters are escaped, except line breaks and tabs', () => {
-  assert.equal(visible('a\u001b[2J\u202e\nb\t\u0000'), 'a\\u001b[2J\\u202e\nb\t\\u0000');
+  assert.equal(escapeInvisible('a\u001b[2J\u202e\nb\t\u0000'), 'a\\u001b[2J\\u202e\nb\t\\u0000');
   assert.equal(shown('\u001b]0;title\u0007').text, '\\u001b]0;title\\u0007');
 });
 
 test('times, durations and sizes are formatted for humans', () => {
   const now = Date.UTC(2030, 0, 31, 8);
-  assert.equal(utc(now), '2030-01-31 08:00:00 UTC');
-  assert.equal(utc(Infinity), 'no time');
+  assert.equal(formatUtc(now), '2030-01-31 08:00:00 UTC');
+  assert.equal(formatUtc(Infinity), 'no time');
   assert.deepEqual(
-    [relative(now + 3_888_000_000, now), relative(now - 125_000, now), relative(now + 200, now)],
+    [
+      formatRelativeTime(now + 3_888_000_000, now),
+      formatRelativeTime(now - 125_000, now),
+      formatRelativeTime(now + 200, now),
+    ],
     ['in 45 days', '2 minutes 5 seconds ago', 'now'],
   );
   assert.deepEqual(
-    [lengthOf(86_403_000), lengthOf(90_061_000), lengthOf(3_600_000), lengthOf(10)],
+    [formatDuration(86_403_000), formatDuration(90_061_000), formatDuration(3_600_000), formatDuration(10)],
     ['1 day', '1 day 1 hour', '1 hour', 'less than a second'],
   );
   assert.deepEqual(
-    [size(1), size(999), size(1_234), size(10_000_000)],
+    [formatSize(1), formatSize(999), formatSize(1_234), formatSize(10_000_000)],
     ['1 byte', '999 bytes', '1.2 kB', '10.0 MB'],
   );
 });

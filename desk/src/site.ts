@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { Hono } from 'hono';
 
-const HEADERS: Readonly<Record<string, string>> = {
+const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
   'x-content-type-options': 'nosniff',
@@ -17,11 +17,11 @@ const ASSETS = {
   'desk.svg': 'image/svg+xml',
 } as const;
 
-export function site(): Hono {
+export function createBaseApp(): Hono {
   const app = new Hono();
   app.use(async (context, next) => {
     await next();
-    for (const [name, value] of Object.entries(HEADERS)) context.header(name, value);
+    for (const [name, value] of Object.entries(SECURITY_HEADERS)) context.header(name, value);
   });
   for (const [name, type] of Object.entries(ASSETS)) {
     const bytes = new Uint8Array(readFileSync(new URL(`../assets/${name}`, import.meta.url)));

@@ -30,7 +30,7 @@ export const PROGRAM_SOURCES = {
 } as const;
 
 /** Files and folders that are copied unchanged, relative to the repository. */
-export const COPIED = {
+export const COPIED_ASSETS = {
   terraformModules: 'terraform/modules',
   deployScripts: 'deploy',
   /** The topology of `npm start`. */
@@ -48,8 +48,8 @@ export const programPath = (name: keyof typeof PROGRAM_SOURCES): string =>
   IS_CLONE ? join(REPOSITORY, PROGRAM_SOURCES[name]) : join(BUNDLED, 'programs', `${name}.js`);
 
 /** The absolute path of a copied file or folder. */
-export const assetPath = (name: keyof typeof COPIED): string =>
-  join(IS_CLONE ? REPOSITORY : BUNDLED, COPIED[name]);
+export const assetPath = (name: keyof typeof COPIED_ASSETS): string =>
+  join(IS_CLONE ? REPOSITORY : BUNDLED, COPIED_ASSETS[name]);
 
 /** The path of functions-framework's command. Throws if that optional peer dependency is not installed. */
 export function functionsFramework(): string {
@@ -82,9 +82,9 @@ export async function loadDeployables(flags: readonly string[]): Promise<Deploya
     return await buildDeployables(REPOSITORY, flags);
   }
   const json = brotliDecompressSync(readFileSync(join(BUNDLED, PREBUILT_DEPLOYABLES))).toString();
-  const found = (JSON.parse(json) as Record<string, Deployables>)[flags.join(' ')];
-  if (found === undefined) throw new Error(`This package has no deployables for "${flags.join(' ')}".`);
-  return found;
+  const deployables = (JSON.parse(json) as Record<string, Deployables>)[flags.join(' ')];
+  if (deployables === undefined) throw new Error(`This package has no deployables for "${flags.join(' ')}".`);
+  return deployables;
 }
 
 function resolveOrExplain(name: string, feature: string): string {

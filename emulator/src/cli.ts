@@ -8,61 +8,66 @@ import { rmSync } from 'node:fs';
 import { PlanError } from './faults/checked.ts';
 import { SeedError } from './seed/named.ts';
 import { type CommandLine, readCommandLine } from './stack/command-line.ts';
-import { assertWritable, environmentOf, exportLines, writeWhole } from './stack/environment.ts';
-import { explainBusyPort, runInForeground, type Started } from './stack/foreground.ts';
+import { assertWritable, environmentOf, exportLines, writeFileAtomically } from './stack/environment.ts';
+import { explainBusyPort, runInForeground, type StartedStack } from './stack/foreground.ts';
 import { summary } from './stack/help.ts';
 import { terminalLine } from './stack/log-line.ts';
-import { pathOf } from './stack/input-files.ts';
+import { resolveUserPath } from './stack/input-files.ts';
 import { asOption, OptionError } from './stack/option.ts';
-import { planned } from './stack/planned.ts';
+import { plannedAddresses } from './stack/planned.ts';
 import { StateError } from './stack/saved-stack.ts';
 import { UnsupportedError } from './stack/services.ts';
 import { startStack } from './stack/stack.ts';
 import type { Stack } from './stack/stack-types.ts';
 import { startToolkit } from './stack/toolkit.ts';
 
-type Running = Pick<Stack, 'addresses' | 'clock' | 'saveAsText' | 'close'>;
+type RunningStack = Pick<Stack, 'addresses' | 'clock' | 'saveAsText' | 'close'>;
 
 function fail(message: string, code: number): never {
   console.error(`error: ${message}`);
   process.exit(code);
 }
 
-async function startAll(line: CommandLine): Promise<Started> {
-  const { start, json, jsonLog, quiet, save, writeEnv, command } = line;
+async function startAll(commandLine: CommandLine): Promise<StartedStack> {
+  const { start, json, jsonLog, quiet, save, writeEnv, command } = commandLine;
   // Check now that the file is writable. At shutdown, a failure would lose the state.
-  for (const file of [save, writeEnv]) if (file !== undefined) asOption(() => assertWritable(pathOf(file)));
+  for (const file of [save, writeEnv])
+    if (file !== undefined) asOption(() => assertWritable(resolveUserPath(file)));
   // If there is a command, leave standard output to it.
   const print = command.length > 0 ? console.error : console.log;
   const write = quiet ? () => undefined : json ? console.error : print;
-  const removeEnv = (): unknown => writeEnv !== undefined && rmSync(pathOf(writeEnv), { force: true });
+  const removeEnv = (): unknown =>
+    writeEnv !== undefined && rmSync(resolveUserPath(writeEnv), { force: true });
   removeEnv();
   if (!json) write('starting …');
   let now: () => number = Date.now;
   const log = jsonLog ? write : (text: string): void => write(terminalLine(text, now()));
-  const running: Running =
+  const running: RunningStack =
     start.kind === 'toolkit'
       ? await startToolkit({ ...start.options, log })
       : await startStack({ ...start.options, log });
   const { addresses, clock, saveAsText, close } = running;
   now = clock.now;
   const environment = environmentOf(addresses);
-  if (writeEnv !== undefined) writeWhole(pathOf(writeEnv), `${exportLines(environment).join('\n')}\n`);
+  if (writeEnv !== undefined)
+    writeFileAtomically(resolveUserPath(writeEnv), `${exportLines(environment).join('\n')}\n`);
   if (command.length === 0) print(json ? JSON.stringify(addresses) : summary(addresses));
-  const saveState = (): unknown => save !== undefined && writeWhole(pathOf(save), saveAsText());
+  const saveState = (): unknown =>
+    save !== undefined && writeFileAtomically(resolveUserPath(save), saveAsText());
   return { environment, shutdown: [saveState, close, removeEnv] };
 }
 
 let options: CommandLine | undefined;
 
 try {
-  const line = readCommandLine(process.argv.slice(2), process.env);
-  options = line;
-  const { text, help, command } = line;
+  const commandLine = readCommandLine(process.argv.slice(2), process.env);
+  options = commandLine;
+  const { text, help, command } = commandLine;
   if (text === 'help') console.log(help);
   else if (text === 'version') console.log(createRequire(import.meta.url)('../package.json').version);
-  else if (text === 'environment') console.log(exportLines(environmentOf(planned(line))).join('\n'));
-  else process.exit(await runInForeground(() => startAll(line), command));
+  else if (text === 'environment')
+    console.log(exportLines(environmentOf(plannedAddresses(commandLine))).join('\n'));
+  else process.exit(await runInForeground(() => startAll(commandLine), command));
 } catch (thrown) {
   const error = explainBusyPort(thrown);
   const message = error instanceof Error ? error.message : String(error);

@@ -37,26 +37,26 @@ export type Move = Readonly<{
 }>;
 
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A timer that is at least this late indicates that the process stalled. */
-const LATE_MS = 200;
+const STALL_THRESHOLD_MS = 200;
 /** Extensions are limited in length and number, so that timers still fire in a process that keeps stalling. */
-const LONGEST_MORE_MS = 1_000;
-const MOST_TIMES_MORE = 3;
+const MAX_EXTENSION_MS = 1_000;
+const MAX_EXTENSIONS = 3;
 
 /** Node's timers, or fake timers that simulate a stalled process in tests. */
 export type RealTimers = Readonly<{
   /** Returns monotonic time in milliseconds. */
   monotonic(): number;
   /**
-   * Calls `callback` no earlier than after `milliseconds`, which must not exceed `LONGEST_TIMER_MS`. Returns a function
+   * Calls `callback` no earlier than after `milliseconds`, which must not exceed `MAX_TIMER_MS`. Returns a function
    * that cancels the timer.
    */
   set(milliseconds: number, callback: () => void): Cancel;
 }>;
 
-const NODES: RealTimers = {
+const NODE_TIMERS: RealTimers = {
   monotonic: () => performance.now(),
   set(milliseconds, callback) {
     const timer = setTimeout(callback, milliseconds);
@@ -64,22 +64,23 @@ const NODES: RealTimers = {
   },
 };
 
-export function systemClock(timers: RealTimers = NODES): Clock {
+export function systemClock(timers: RealTimers = NODE_TIMERS): Clock {
   return {
     now: () => Date.now(),
     after(milliseconds, callback) {
       let cancel: Cancel;
-      let timesMore = 0;
-      const arm = (left: number): void => {
-        const step = Math.min(Math.max(left, 0), LONGEST_TIMER_MS);
-        const dueMs = timers.monotonic() + step;
-        cancel = timers.set(step, () => {
-          if (left > step) return arm(left - step);
+      let extensions = 0;
+      const arm = (remainingMs: number): void => {
+        const stepMs = Math.min(Math.max(remainingMs, 0), MAX_TIMER_MS);
+        const dueMs = timers.monotonic() + stepMs;
+        cancel = timers.set(stepMs, () => {
+          if (remainingMs > stepMs) return arm(remainingMs - stepMs);
           const lateMs = timers.monotonic() - dueMs;
           // An immediate timer is not a deadline, so it is never extended.
-          if (lateMs < LATE_MS || milliseconds <= 0 || timesMore === MOST_TIMES_MORE) return callback();
-          timesMore += 1;
-          arm(Math.min(lateMs, LONGEST_MORE_MS));
+          if (lateMs < STALL_THRESHOLD_MS || milliseconds <= 0 || extensions === MAX_EXTENSIONS)
+            return callback();
+          extensions += 1;
+          arm(Math.min(lateMs, MAX_EXTENSION_MS));
         });
       };
       arm(milliseconds);

@@ -9,32 +9,32 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { createServer } from 'node:net';
 
-const FIRST = 20_000;
-const COUNT = 12_000;
+const FIRST_PORT = 20_000;
+const PORT_COUNT = 12_000;
 /**
  * Each reservation uses a file descriptor, so the oldest are released. By then their servers are listening or have
  * exited.
  */
-const MOST_RESERVED = 256;
+const MAX_RESERVATIONS = 256;
 
-const reserved: Socket[] = [];
+const reservations: Socket[] = [];
 
 export async function freePorts(count: number): Promise<readonly number[]> {
   return await Promise.all(Array.from({ length: count }, freePort));
 }
 
 export async function freePort(): Promise<number> {
-  for (let tries = 0; tries < COUNT; tries += 1) {
-    const port = FIRST + Math.floor(Math.random() * COUNT);
+  for (let tries = 0; tries < PORT_COUNT; tries += 1) {
+    const port = FIRST_PORT + Math.floor(Math.random() * PORT_COUNT);
     const reservation = await reserve(port);
     if (reservation === undefined) continue;
     if (await isFree(port)) {
-      if (reserved.push(reservation) > MOST_RESERVED) reserved.shift()?.close();
+      if (reservations.push(reservation) > MAX_RESERVATIONS) reservations.shift()?.close();
       return port;
     }
     reservation.close();
   }
-  throw new Error(`no free port was found among ${COUNT} from ${FIRST} on`);
+  throw new Error(`no free port was found among ${PORT_COUNT} from ${FIRST_PORT} on`);
 }
 
 /** Reserves the port. Returns undefined if this or another process has already reserved it. */

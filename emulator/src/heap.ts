@@ -22,24 +22,24 @@ export type Heap<T extends HeapItem> = Readonly<{
 export function createHeap<T extends HeapItem>(): Heap<T> {
   const items: T[] = [];
 
-  const put = (item: T, place: number): void => {
+  const storeAt = (item: T, place: number): void => {
     items[place] = item;
     item.place = place;
   };
 
-  const rise = (item: T, from: number): void => {
+  const siftUp = (item: T, from: number): void => {
     let place = from;
     while (place > 0) {
-      const above = (place - 1) >> 1;
-      const parent = items[above];
+      const parentIndex = (place - 1) >> 1;
+      const parent = items[parentIndex];
       if (parent === undefined || !isBefore(item, parent)) break;
-      put(parent, place);
-      place = above;
+      storeAt(parent, place);
+      place = parentIndex;
     }
-    put(item, place);
+    storeAt(item, place);
   };
 
-  const sink = (item: T, from: number): void => {
+  const siftDown = (item: T, from: number): void => {
     let place = from;
     for (;;) {
       const left = items[2 * place + 1];
@@ -47,14 +47,14 @@ export function createHeap<T extends HeapItem>(): Heap<T> {
       const child = right !== undefined && left !== undefined && isBefore(right, left) ? right : left;
       if (child === undefined || !isBefore(child, item)) break;
       const next = child.place;
-      put(child, place);
+      storeAt(child, place);
       place = next;
     }
-    put(item, place);
+    storeAt(item, place);
   };
 
   return {
-    add: (item) => rise(item, items.length),
+    add: (item) => siftUp(item, items.length),
     first: () => items[0],
     remove(item) {
       const place = item.place;
@@ -62,8 +62,8 @@ export function createHeap<T extends HeapItem>(): Heap<T> {
       item.place = -1;
       const last = items.pop();
       if (last === undefined || last === item) return;
-      sink(last, place);
-      if (last.place === place) rise(last, place);
+      siftDown(last, place);
+      if (last.place === place) siftUp(last, place);
     },
     clear() {
       for (const item of items) item.place = -1;

@@ -18,14 +18,14 @@ const LIFETIME_SECONDS = 3_600;
 const ISSUER = 'https://accounts.google.com';
 
 export function identity(clock: Clock): Identity {
-  let made: Readonly<{ id: string; privateKey: KeyObject; publicKey: KeyObject }> | undefined;
-  const key = () => {
-    made ??= { id: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2_048 }) };
-    return made;
+  let keyPair: Readonly<{ id: string; privateKey: KeyObject; publicKey: KeyObject }> | undefined;
+  const getKeyPair = () => {
+    keyPair ??= { id: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2_048 }) };
+    return keyPair;
   };
   return {
     token({ audience, email }) {
-      const { id, privateKey } = key();
+      const { id, privateKey } = getKeyPair();
       const now = Math.floor(clock.now() / 1_000);
       const claims = {
         iss: ISSUER,
@@ -37,14 +37,14 @@ export function identity(clock: Clock): Identity {
         iat: now,
         exp: now + LIFETIME_SECONDS,
       };
-      const signed = `${encoded({ alg: 'RS256', typ: 'JWT', kid: id })}.${encoded(claims)}`;
-      return `${signed}.${sign('RSA-SHA256', Buffer.from(signed), privateKey).toString('base64url')}`;
+      const signingInput = `${toBase64UrlJson({ alg: 'RS256', typ: 'JWT', kid: id })}.${toBase64UrlJson(claims)}`;
+      return `${signingInput}.${sign('RSA-SHA256', Buffer.from(signingInput), privateKey).toString('base64url')}`;
     },
     jwks() {
-      const { id, publicKey } = key();
+      const { id, publicKey } = getKeyPair();
       return { keys: [{ ...publicKey.export({ format: 'jwk' }), kid: id, use: 'sig', alg: 'RS256' }] };
     },
   };
 }
 
-const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
+const toBase64UrlJson = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');

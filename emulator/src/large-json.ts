@@ -8,11 +8,11 @@ import { checkJsonDepth, MAX_DOCUMENT_DEPTH } from './input/index.js';
 import type { Steps } from './steps.ts';
 
 /** The target length of a chunk. It takes about a millisecond to build, and much longer while V8 marks a large heap. */
-const PIECE = 32 * 1024;
+const CHUNK_LENGTH = 32 * 1024;
 /** A chunk also ends after this many tokens, because tokens can be empty. */
-const TOKENS = 2_000;
+const MAX_TOKENS_PER_CHUNK = 2_000;
 /** Values up to this many bytes are parsed with a single JSON.parse call. */
-const WHOLE = 64 * 1024;
+const MAX_DIRECT_PARSE_BYTES = 64 * 1024;
 
 /** Returns the value with its iterators consumed into arrays. The iterators' items must already be plain data. */
 export function toPlain<T>(value: T): T {
@@ -28,7 +28,7 @@ export function* jsonPieces(value: unknown): Generator<string> {
   let count = 0;
   for (const token of tokens(value)) {
     piece += token;
-    if (piece.length < PIECE && ++count % TOKENS !== 0) continue;
+    if (piece.length < CHUNK_LENGTH && ++count % MAX_TOKENS_PER_CHUNK !== 0) continue;
     yield piece;
     piece = '';
   }
@@ -66,57 +66,58 @@ const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(' \t\r\
  * Like `JSON.parse`, for UTF-8 bytes of any length. A large array or object is parsed one member at a time. Throws for
  * invalid or too deeply nested JSON.
  */
-export function* parseLargeJson(bytes: Buffer, whole = WHOLE): Steps<unknown> {
-  if (bytes.length <= whole) return parseChecked(bytes);
-  let at = 0;
+export function* parseLargeJson(bytes: Buffer, maxDirectBytes = MAX_DIRECT_PARSE_BYTES): Steps<unknown> {
+  if (bytes.length <= maxDirectBytes) return parseChecked(bytes);
+  let offset = 0;
   let depth = 0;
-  const unexpected = (): SyntaxError => new SyntaxError(`Unexpected token or end of JSON at byte ${at}`);
+  const unexpectedTokenError = (): SyntaxError =>
+    new SyntaxError(`Unexpected token or end of JSON at byte ${offset}`);
   const peek = (): number | undefined => {
-    while (WHITE_SPACE.has(bytes[at])) at += 1;
-    return bytes[at];
+    while (WHITE_SPACE.has(bytes[offset])) offset += 1;
+    return bytes[offset];
   };
-  const take = (byte: number | undefined): boolean => {
+  const consume = (byte: number | undefined): boolean => {
     if (peek() !== byte) return false;
-    at += 1;
+    offset += 1;
     return true;
   };
 
   function* value(): Steps<unknown> {
     const first = peek();
-    const start = at;
+    const start = offset;
     const isNested = first === OPEN_LIST || first === OPEN_OBJECT;
-    const end = endOfValue(bytes, start, isNested ? start + whole : bytes.length);
+    const end = endOfValue(bytes, start, isNested ? start + maxDirectBytes : bytes.length);
     yield;
-    if (!isNested || end < start + whole) {
-      at = end;
+    if (!isNested || end < start + maxDirectBytes) {
+      offset = end;
       return parseValue(bytes, start, end);
     }
-    at += 1;
+    offset += 1;
     if (++depth > MAX_DOCUMENT_DEPTH)
       throw new SyntaxError(`it is nested more than ${MAX_DOCUMENT_DEPTH} levels deep`);
     const nested =
       first === OPEN_LIST
-        ? yield* members(value, CLOSE_LIST)
-        : Object.fromEntries(yield* members(property, CLOSE_OBJECT));
+        ? yield* parseMembers(value, CLOSE_LIST)
+        : Object.fromEntries(yield* parseMembers(parseProperty, CLOSE_OBJECT));
     depth -= 1;
     return nested;
   }
-  function* property(): Steps<[string, unknown]> {
+  function* parseProperty(): Steps<[string, unknown]> {
     const name = yield* value();
-    if (typeof name !== 'string' || !take(COLON)) throw unexpected();
+    if (typeof name !== 'string' || !consume(COLON)) throw unexpectedTokenError();
     return [name, yield* value()];
   }
-  function* members<T>(member: () => Steps<T>, close: number | undefined): Steps<T[]> {
+  function* parseMembers<T>(member: () => Steps<T>, close: number | undefined): Steps<T[]> {
     const all: T[] = [];
-    while (!take(close)) {
-      if (all.length > 0 && !take(COMMA)) throw unexpected();
+    while (!consume(close)) {
+      if (all.length > 0 && !consume(COMMA)) throw unexpectedTokenError();
       all.push(yield* member());
     }
     return all;
   }
 
   const parsed = yield* value();
-  if (peek() !== undefined) throw unexpected();
+  if (peek() !== undefined) throw unexpectedTokenError();
   return parsed;
 }
 
@@ -140,14 +141,14 @@ function parseValue(bytes: Buffer, start: number, end: number): unknown {
  */
 function endOfValue(bytes: Buffer, start: number, limit: number): number {
   const end = Math.min(limit, bytes.length);
-  for (let at = start, depth = 0, inString = false; at < end; at += 1) {
-    const byte = bytes[at];
+  for (let offset = start, depth = 0, inString = false; offset < end; offset += 1) {
+    const byte = bytes[offset];
     if (byte === QUOTE) inString = !inString;
-    else if (inString) at += byte === BACKSLASH ? 1 : 0;
+    else if (inString) offset += byte === BACKSLASH ? 1 : 0;
     else if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1;
     else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) {
-      if (depth-- === 0) return at;
-    } else if (depth === 0 && (byte === COMMA || byte === COLON)) return at;
+      if (depth-- === 0) return offset;
+    } else if (depth === 0 && (byte === COMMA || byte === COLON)) return offset;
   }
   return end;
 }

@@ -25,8 +25,8 @@ const SEGMENT_SIZE = 2 ** 17;
 
 export function largeMap<Key, Value>(segmentSize = SEGMENT_SIZE): LargeMap<Key, Value> {
   /** The segment that receives new keys. Only this segment may be empty. */
-  let last = new Map<Key, Value>();
-  const segments = new Set([last]);
+  let lastSegment = new Map<Key, Value>();
+  const segments = new Set([lastSegment]);
   let size = 0;
 
   function segmentOf(key: Key): Map<Key, Value> | undefined {
@@ -39,11 +39,11 @@ export function largeMap<Key, Value>(segmentSize = SEGMENT_SIZE): LargeMap<Key, 
     has: (key) => segmentOf(key) !== undefined,
     set(key, value) {
       if (segmentOf(key)?.set(key, value)) return false;
-      if (last.size === segmentSize) {
-        last = new Map();
-        segments.add(last);
+      if (lastSegment.size === segmentSize) {
+        lastSegment = new Map();
+        segments.add(lastSegment);
       }
-      last.set(key, value);
+      lastSegment.set(key, value);
       size += 1;
       return true;
     },
@@ -51,14 +51,14 @@ export function largeMap<Key, Value>(segmentSize = SEGMENT_SIZE): LargeMap<Key, 
       const segment = segmentOf(key);
       if (segment === undefined) return false;
       segment.delete(key);
-      if (segment.size === 0 && segment !== last) segments.delete(segment);
+      if (segment.size === 0 && segment !== lastSegment) segments.delete(segment);
       size -= 1;
       return true;
     },
     clear() {
       for (const segment of segments) {
         segment.clear();
-        if (segment !== last) segments.delete(segment);
+        if (segment !== lastSegment) segments.delete(segment);
       }
       size = 0;
     },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loopbackLookup, remoteTarget } from './loopback.ts';
+import { loopbackLookup, checkRemoteTarget } from './loopback.ts';
 
 test('remoteTarget accepts loopback IP addresses in any notation and rejects other IP addresses', () => {
   for (const url of [
@@ -10,7 +10,7 @@ test('remoteTarget accepts loopback IP addresses in any notation and rejects oth
     'http://[::ffff:127.0.0.1]/',
     'http://0x7f.1/',
   ]) {
-    assert.equal(remoteTarget(new URL(url)), undefined, url);
+    assert.equal(checkRemoteTarget(new URL(url)), undefined, url);
   }
   for (const url of [
     'http://10.0.0.1/',
@@ -22,7 +22,11 @@ test('remoteTarget accepts loopback IP addresses in any notation and rejects oth
     'http://2130706434.1/',
   ]) {
     if (URL.canParse(url))
-      assert.match(remoteTarget(new URL(url)) ?? '', /is not an address of this machine\. Expected: /, url);
+      assert.match(
+        checkRemoteTarget(new URL(url)) ?? '',
+        /is not an address of this machine\. Expected: /,
+        url,
+      );
   }
 });
 

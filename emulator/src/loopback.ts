@@ -18,22 +18,23 @@ const isLoopback = (address: string): boolean =>
  * Returns an error message if the URL's host is a non-loopback IP address. Host names are checked later, by
  * `loopbackLookup`.
  */
-export function remoteTarget({ hostname }: URL): string | undefined {
+export function checkRemoteTarget({ hostname }: URL): string | undefined {
   const address = hostname.replace(/^\[|\]$/g, '');
-  return isIP(address) === 0 || isLoopback(address) ? undefined : refusal(hostname);
+  return isIP(address) === 0 || isLoopback(address) ? undefined : notLoopbackMessage(hostname);
 }
 
 /** A DNS lookup that fails if any resolved address is not a loopback address. */
 export const loopbackLookup: LookupFunction = (hostname, options, callback) => {
   lookup(hostname, { ...options, all: true }, (error, addresses: LookupAddress[]) => {
     if (error !== null) return callback(error, []);
-    const other = addresses.find(({ address }) => !isLoopback(address));
-    if (other !== undefined) return callback(new Error(refusal(`${hostname} (${other.address})`)), []);
+    const remoteAddress = addresses.find(({ address }) => !isLoopback(address));
+    if (remoteAddress !== undefined)
+      return callback(new Error(notLoopbackMessage(`${hostname} (${remoteAddress.address})`)), []);
     const [first] = addresses;
     if (options.all || first === undefined) callback(null, addresses);
     else callback(null, first.address, first.family);
   });
 };
 
-const refusal = (host: string): string =>
+const notLoopbackMessage = (host: string): string =>
   `${host} is not an address of this machine. Expected: localhost, 127.0.0.1, [::1], and any with --remote-targets (remoteTargets: true).`;

@@ -1,7 +1,7 @@
 /**
  * A clock that follows real time and can be frozen, resumed and moved forward. It never goes back.
  *
- * A move fires the due timers in order, each at its own time. It awaits `settled` between timers, so chains of effects
+ * A move fires the due timers in order, each at its own time. It awaits `waitUntilSettled` between timers, so chains of effects
  * happen as they would in real time. Real time is paused during a move. Loading a state jumps to that state's time
  * without firing timers, and ends any move in progress.
  */
@@ -27,32 +27,35 @@ export type MovableClock = Clock &
     /** When the earliest timer is due; undefined when there is none. */
     nextDueMs(): number | undefined;
     /**
-     * Jumps to `time`, if it is in the future, without firing timers. Then runs `act`, which replaces the state that
-     * set those timers. If `act` throws, the time is restored and the promise rejects with that error. Running and
+     * Jumps to `time`, if it is in the future, without firing timers. Then runs `action`, which replaces the state that
+     * set those timers. If `action` throws, the time is restored and the promise rejects with that error. Running and
      * queued moves are rejected, and the promise resolves when they have ended.
      */
-    startAt(time: number, act: () => void): Promise<void>;
+    startAt(time: number, action: () => void): Promise<void>;
     /** Cancels all timers. Called when the stack shuts down. */
     close(): void;
   }>;
 
 type Timer = HeapItem & { readonly callback: () => void };
 
-/** `settled` must resolve when no work is in flight that the next timer could overtake. */
-export function movableClock(settled: () => Promise<void>, real: Clock = systemClock()): MovableClock {
+/** `waitUntilSettled` must resolve when no work is in flight that the next timer could overtake. */
+export function movableClock(
+  waitUntilSettled: () => Promise<void>,
+  real: Clock = systemClock(),
+): MovableClock {
   const timers = createHeap<Timer>();
   let sequence = 0;
   /** The offset from the real clock while running. It is undefined while stopped, and `stands` then holds the time. */
   let offset: number | undefined = 0;
-  let stands = 0;
-  let disarm: Cancel = () => {};
+  let stoppedAtMs = 0;
+  let cancelRealTimer: Cancel = () => {};
   let moves: Promise<unknown> = Promise.resolve();
-  let moving: Move | undefined;
+  let currentMove: Move | undefined;
   let wantsFrozen = false;
   /** Counts successful `startAt` calls. A move fails if this count has changed since the move was requested. */
-  let starts = 0;
+  let startCount = 0;
 
-  const now = (): number => (offset === undefined ? stands : real.now() + offset);
+  const now = (): number => (offset === undefined ? stoppedAtMs : real.now() + offset);
 
   function fire(timer: Timer): void {
     timers.remove(timer);
@@ -60,25 +63,25 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
   }
 
   /** While the clock runs, keeps one real timer set for the earliest pending timer. */
-  function arm(): void {
-    disarm();
-    disarm = () => {};
+  function scheduleRealTimer(): void {
+    cancelRealTimer();
+    cancelRealTimer = () => {};
     const first = timers.first();
     if (offset === undefined || first === undefined) return;
-    disarm = real.after(Math.max(first.dueMs - now(), 0), () => {
+    cancelRealTimer = real.after(Math.max(first.dueMs - now(), 0), () => {
       for (let due = timers.first(); due !== undefined && due.dueMs <= now(); due = timers.first()) fire(due);
-      arm();
+      scheduleRealTimer();
     });
   }
 
-  function standAt(time: number): void {
+  function stopAt(time: number): void {
     offset = undefined;
-    stands = time;
+    stoppedAtMs = time;
   }
 
-  function goOn(): void {
-    if (offset === undefined) offset = stands - real.now();
-    arm();
+  function resumeRealTime(): void {
+    if (offset === undefined) offset = stoppedAtMs - real.now();
+    scheduleRealTimer();
   }
 
   /**
@@ -87,42 +90,43 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
    */
   function move(
     end: (start: number) => number,
-    isOver: (due: number, end: number) => boolean,
-    toEnd: boolean,
+    isPastEnd: (due: number, end: number) => boolean,
+    advanceToEnd: boolean,
   ) {
-    const asked = starts;
+    const startCountAtRequest = startCount;
     const assertSameStart = (): void => {
-      if (asked !== starts) throw new Error('the clock was not moved to the end: another state was loaded');
+      if (startCountAtRequest !== startCount)
+        throw new Error('the clock was not moved to the end: another state was loaded');
     };
     const run = async (): Promise<number> => {
       assertSameStart();
-      disarm();
-      standAt(now());
-      const ended: (() => void)[] = [];
-      moving = { atEnd: (act) => void ended.push(act) };
-      const target = end(stands);
+      cancelRealTimer();
+      stopAt(now());
+      const endCallbacks: (() => void)[] = [];
+      currentMove = { atEnd: (action) => void endCallbacks.push(action) };
+      const target = end(stoppedAtMs);
       let fired = 0;
       try {
-        await settled();
+        await waitUntilSettled();
         assertSameStart();
         for (
           let due = timers.first();
-          due !== undefined && !isOver(due.dueMs, target);
+          due !== undefined && !isPastEnd(due.dueMs, target);
           due = timers.first()
         ) {
-          stands = Math.max(stands, due.dueMs);
+          stoppedAtMs = Math.max(stoppedAtMs, due.dueMs);
           fire(due);
           fired += 1;
           // Timers with the same due time fire without waiting in between.
-          if ((timers.first()?.dueMs ?? Number.POSITIVE_INFINITY) > stands) await settled();
+          if ((timers.first()?.dueMs ?? Number.POSITIVE_INFINITY) > stoppedAtMs) await waitUntilSettled();
           assertSameStart();
         }
-        if (toEnd) stands = Math.max(stands, target);
+        if (advanceToEnd) stoppedAtMs = Math.max(stoppedAtMs, target);
       } finally {
-        moving = undefined;
+        currentMove = undefined;
         // `freeze` or `resume` may have been called during the move.
-        if (!wantsFrozen) goOn();
-        for (const act of ended) act();
+        if (!wantsFrozen) resumeRealTime();
+        for (const action of endCallbacks) action();
       }
       return fired;
     };
@@ -141,24 +145,24 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
         callback,
       };
       timers.add(timer);
-      if (timers.first() === timer && moving === undefined) arm();
+      if (timers.first() === timer && currentMove === undefined) scheduleRealTimer();
       return () => {
         const wasFirst = timers.first() === timer;
         timers.remove(timer);
-        if (wasFirst && moving === undefined) arm();
+        if (wasFirst && currentMove === undefined) scheduleRealTimer();
       };
     },
-    moves: { real, current: () => moving },
+    moves: { real, current: () => currentMove },
     isFrozen: () => wantsFrozen,
     freeze() {
       wantsFrozen = true;
-      if (moving !== undefined) return;
-      disarm();
-      standAt(now());
+      if (currentMove !== undefined) return;
+      cancelRealTimer();
+      stopAt(now());
     },
     resume() {
       wantsFrozen = false;
-      if (moving === undefined) goOn();
+      if (currentMove === undefined) resumeRealTime();
     },
     advance: (milliseconds) =>
       move(
@@ -173,24 +177,24 @@ export function movableClock(settled: () => Promise<void>, real: Clock = systemC
         false,
       ),
     nextDueMs: () => timers.first()?.dueMs,
-    async startAt(time, act) {
-      const before = { offset, stands };
-      const ahead = Math.max(time - now(), 0);
-      if (offset === undefined) stands += ahead;
-      else offset += ahead;
+    async startAt(time, action) {
+      const before = { offset, stands: stoppedAtMs };
+      const jumpMs = Math.max(time - now(), 0);
+      if (offset === undefined) stoppedAtMs += jumpMs;
+      else offset += jumpMs;
       try {
-        act();
-        starts += 1;
+        action();
+        startCount += 1;
       } catch (error) {
-        ({ offset, stands } = before);
+        ({ offset, stands: stoppedAtMs } = before);
         throw error;
       } finally {
-        if (moving === undefined) arm();
+        if (currentMove === undefined) scheduleRealTimer();
       }
       await moves;
     },
     close() {
-      disarm();
+      cancelRealTimer();
       timers.clear();
     },
   };

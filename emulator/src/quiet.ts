@@ -10,7 +10,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 /**
  * The number of consecutive idle event loop turns to require, because a request that just finished may start another.
  */
-const QUIET_TURNS = 4;
+const IDLE_TURNS = 4;
 
 /**
  * The number of event loop turns to poll without sleeping while requests are in flight. A local response usually
@@ -21,36 +21,36 @@ const QUIET_TURNS = 4;
 const EAGER_TURNS = 100;
 
 /** The total wait is capped at this multiple of the limit, in case responses keep causing new requests. */
-const MOST_LIMITS = 10;
+const MAX_TOTAL_WAIT_FACTOR = 10;
 /**
  * A longer gap between polls means that this process was stalled, so the extra time does not count toward the limit.
  */
-const LONGEST_LOOK_MS = 100;
+const MAX_POLL_GAP_MS = 100;
 
 /**
  * Rejects with the number of remaining requests if that number does not change for `limitMs` of real time, or after ten
  * times `limitMs` in total. `now` returns monotonic real time in milliseconds.
  */
-export async function quiet(
+export async function waitUntilIdle(
   inFlight: () => number,
   limitMs = 60_000,
   now: () => number = () => performance.now(),
 ): Promise<void> {
-  let quietFor = 0;
-  let busyFor = 0;
-  let [before, last, silentMs, totalMs] = [0, now(), 0, 0];
-  while (quietFor < QUIET_TURNS) {
+  let idleTurns = 0;
+  let busyTurns = 0;
+  let [previousCount, lastPollMs, stalledMs, totalMs] = [0, now(), 0, 0];
+  while (idleTurns < IDLE_TURNS) {
     const count = inFlight();
-    quietFor = count === 0 ? quietFor + 1 : 0;
-    busyFor = count === 0 ? 0 : busyFor + 1;
-    await (busyFor < EAGER_TURNS ? new Promise((resolve) => setImmediate(resolve)) : wait(1));
-    const at = now();
-    const passedMs = Math.min(at - last, LONGEST_LOOK_MS);
-    totalMs += passedMs;
-    silentMs = count === before ? silentMs + passedMs : 0;
-    [before, last] = [count, at];
+    idleTurns = count === 0 ? idleTurns + 1 : 0;
+    busyTurns = count === 0 ? 0 : busyTurns + 1;
+    await (busyTurns < EAGER_TURNS ? new Promise((resolve) => setImmediate(resolve)) : wait(1));
+    const nowMs = now();
+    const elapsedMs = Math.min(nowMs - lastPollMs, MAX_POLL_GAP_MS);
+    totalMs += elapsedMs;
+    stalledMs = count === previousCount ? stalledMs + elapsedMs : 0;
+    [previousCount, lastPollMs] = [count, nowMs];
     if (count === 0) continue;
-    if (silentMs > limitMs || totalMs > MOST_LIMITS * limitMs)
+    if (stalledMs > limitMs || totalMs > MAX_TOTAL_WAIT_FACTOR * limitMs)
       throw new Error(`${count} requests are still in flight after ${Math.round(totalMs)} ms`);
   }
 }

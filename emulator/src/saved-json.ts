@@ -18,8 +18,8 @@ import { largeMap } from './large-map.ts';
 import type { Steps } from './steps.ts';
 
 /** `value` is undefined if the field is absent. */
-export type Read<T> = (value: unknown, place: string) => T;
-type Shape = Readonly<Record<string, Read<unknown>>>;
+export type Reader<T> = (value: unknown, location: string) => T;
+type Shape = Readonly<Record<string, Reader<unknown>>>;
 
 export class SavedError extends Error {
   constructor(message: string) {
@@ -29,14 +29,14 @@ export class SavedError extends Error {
   }
 }
 
-const SHOWN = 100;
+const MAX_PREVIEW_LENGTH = 100;
 
-export function refused(place: string, value: unknown, accepted: string): SavedError {
-  if (value === undefined) return new SavedError(`${place} is missing. Expected: ${accepted}.`);
-  return new SavedError(`${place} is ${shown(value)}. Expected: ${accepted}.`);
+export function invalidValueError(location: string, value: unknown, expected: string): SavedError {
+  if (value === undefined) return new SavedError(`${location} is missing. Expected: ${expected}.`);
+  return new SavedError(`${location} is ${previewValue(value)}. Expected: ${expected}.`);
 }
 
-function shown(value: unknown): string {
+function previewValue(value: unknown): string {
   let text: string;
   try {
     text = JSON.stringify(value) ?? String(value);
@@ -44,19 +44,19 @@ function shown(value: unknown): string {
     // JSON.stringify throws for a cycle or a bigint.
     text = String(value);
   }
-  return text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
+  return text.length > MAX_PREVIEW_LENGTH ? `${text.slice(0, MAX_PREVIEW_LENGTH)}…` : text;
 }
 
 /** Returns the location of a field within the object at `place`. */
-export const at = (place: string, field: string): string =>
-  /^[A-Za-z_][A-Za-z0-9_]*$/.test(field) ? `${place}.${field}` : `${place}[${JSON.stringify(field)}]`;
+export const fieldLocation = (location: string, field: string): string =>
+  /^[A-Za-z_][A-Za-z0-9_]*$/.test(field) ? `${location}.${field}` : `${location}[${JSON.stringify(field)}]`;
 
 /** Runs a server validation, and rethrows its StatusError as a SavedError that starts with the location. */
-export function accepted<T>(place: string, check: () => T): T {
+export function checkAtLocation<T>(location: string, check: () => T): T {
   try {
     return check();
   } catch (error) {
-    if (error instanceof StatusError) throw new SavedError(`${place} is refused: ${error.message}`);
+    if (error instanceof StatusError) throw new SavedError(`${location} is refused: ${error.message}`);
     throw error;
   }
 }
@@ -64,61 +64,71 @@ export function accepted<T>(place: string, check: () => T): T {
 /** Returns a reader for an object with these fields and no others. */
 export function record<S extends Shape>(
   shape: S,
-): Read<{ readonly [Field in keyof S]: ReturnType<S[Field]> }> {
-  const fields = Object.entries(shape).map(([field, read]) => ({ field, read, place: at('', field) }));
-  return (value, place) => {
-    const given = object(value, place);
-    for (const field of Object.keys(given)) {
+): Reader<{ readonly [Field in keyof S]: ReturnType<S[Field]> }> {
+  const fields = Object.entries(shape).map(([field, read]) => ({
+    field,
+    read,
+    place: fieldLocation('', field),
+  }));
+  return (value, location) => {
+    const input = object(value, location);
+    for (const field of Object.keys(input)) {
       if (!Object.hasOwn(shape, field)) {
-        const known = Object.keys(shape).join(', ') || 'no fields';
-        throw new SavedError(`${at(place, field)} is an unknown field. Expected: ${known}.`);
+        const allowedFields = Object.keys(shape).join(', ') || 'no fields';
+        throw new SavedError(
+          `${fieldLocation(location, field)} is an unknown field. Expected: ${allowedFields}.`,
+        );
       }
     }
-    const found: Record<string, unknown> = {};
+    const parsed: Record<string, unknown> = {};
     for (const { field, read, place: suffix } of fields) {
-      found[field] = read(Object.hasOwn(given, field) ? given[field] : undefined, place + suffix);
+      parsed[field] = read(Object.hasOwn(input, field) ? input[field] : undefined, location + suffix);
     }
-    return found as { [Field in keyof S]: ReturnType<S[Field]> };
+    return parsed as { [Field in keyof S]: ReturnType<S[Field]> };
   };
 }
 
-export function object(value: unknown, place: string): Readonly<Record<string, unknown>> {
+export function object(value: unknown, location: string): Readonly<Record<string, unknown>> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>;
   }
-  throw refused(place, value, 'an object');
+  throw invalidValueError(location, value, 'an object');
 }
 
-export function optional<T, U>(read: Read<T>, absent: U): Read<T | U> {
-  return (value, place) => (value === undefined ? absent : read(value, place));
+export function optional<T, U>(read: Reader<T>, fallback: U): Reader<T | U> {
+  return (value, location) => (value === undefined ? fallback : read(value, location));
 }
 
-export function list<T>(read: Read<T>): Read<readonly T[]> {
-  return (value, place) => {
-    if (!Array.isArray(value)) throw refused(place, value, 'a list');
-    return value.map((item, index) => read(item, `${place}[${index}]`));
+export function list<T>(read: Reader<T>): Reader<readonly T[]> {
+  return (value, location) => {
+    if (!Array.isArray(value)) throw invalidValueError(location, value, 'a list');
+    return value.map((item, index) => read(item, `${location}[${index}]`));
   };
 }
 
-/** Reads one list item per step and passes it to `take` with its location. */
-export type LongList<T> = (take: (item: T, place: string) => unknown) => Steps;
+/** Reads one list item per step and passes it to `onItem` with its location. */
+export type LongList<T> = (onItem: (item: T, location: string) => unknown) => Steps;
 
 /**
  * Returns a reader for an optional list that may have millions of items. Items must be unique, by their `key` field if
  * `key` is given. They are only read and validated when the result is called.
  */
-export function longList<T>(read: Read<T>, key?: keyof T & string): Read<LongList<T>> {
-  return (value = [], place) => {
-    if (!Array.isArray(value)) throw refused(place, value, 'a list');
-    return function* (take) {
+export function longList<T>(read: Reader<T>, key?: keyof T & string): Reader<LongList<T>> {
+  return (value = [], location) => {
+    if (!Array.isArray(value)) throw invalidValueError(location, value, 'a list');
+    return function* (onItem) {
       const seen = largeMap<unknown, true>();
       for (let index = 0; index < value.length; index += 1) {
-        const where = `${place}[${index}]`;
-        const item = read(value[index], where);
+        const itemLocation = `${location}[${index}]`;
+        const item = read(value[index], itemLocation);
         const name = key === undefined ? item : item[key];
         if (!seen.set(name, true))
-          throw refused(key === undefined ? where : at(where, key), name, 'each one once');
-        take(item, where);
+          throw invalidValueError(
+            key === undefined ? itemLocation : fieldLocation(itemLocation, key),
+            name,
+            'each one once',
+          );
+        onItem(item, itemLocation);
         yield;
       }
     };
@@ -128,89 +138,89 @@ export function longList<T>(read: Read<T>, key?: keyof T & string): Read<LongLis
 /** Throws when two items of the list have the same key. */
 export function assertUnique<T>(
   items: readonly T[],
-  place: string,
+  location: string,
   field: string,
   key: (item: T) => string,
 ): void {
   const seen = new Set<string>();
   items.forEach((item, index) => {
     const name = key(item);
-    if (seen.has(name)) throw refused(`${place}[${index}]${field}`, name, 'each one once');
+    if (seen.has(name)) throw invalidValueError(`${location}[${index}]${field}`, name, 'each one once');
     seen.add(name);
   });
 }
 
-export const text: Read<string> = (value, place) => {
+export const text: Reader<string> = (value, location) => {
   if (typeof value === 'string') return value;
-  throw refused(place, value, 'a string');
+  throw invalidValueError(location, value, 'a string');
 };
 
-export const bool: Read<boolean> = (value, place) => {
+export const bool: Reader<boolean> = (value, location) => {
   if (typeof value === 'boolean') return value;
-  throw refused(place, value, 'true, false');
+  throw invalidValueError(location, value, 'true, false');
 };
 
-export function oneOf<Name extends string>(...names: readonly Name[]): Read<Name> {
-  return (value, place) => {
+export function oneOf<Name extends string>(...names: readonly Name[]): Reader<Name> {
+  return (value, location) => {
     const found = names.find((name) => name === value);
-    if (found === undefined) throw refused(place, value, names.join(', '));
+    if (found === undefined) throw invalidValueError(location, value, names.join(', '));
     return found;
   };
 }
 
-export function whole(from: number, to: number): Read<number> {
-  return (value, place) => {
+export function integerBetween(from: number, to: number): Reader<number> {
+  return (value, location) => {
     if (typeof value === 'number' && Number.isInteger(value) && value >= from && value <= to) return value;
-    throw refused(place, value, `an integer from ${from} to ${to}`);
+    throw invalidValueError(location, value, `an integer from ${from} to ${to}`);
   };
 }
 
-export const number: Read<number> = (value, place) => {
+export const number: Reader<number> = (value, location) => {
   if (typeof value === 'number' && Number.isFinite(value)) return value;
-  throw refused(place, value, 'a number');
+  throw invalidValueError(location, value, 'a number');
 };
 
 /** Reads an object whose values are strings. */
-export const strings: Read<Readonly<Record<string, string>>> = (value, place) => {
-  const given = object(value, place);
-  for (const [name, each] of Object.entries(given)) {
-    if (typeof each !== 'string') throw refused(at(place, name), each, 'a string');
+export const strings: Reader<Readonly<Record<string, string>>> = (value, location) => {
+  const input = object(value, location);
+  for (const [name, each] of Object.entries(input)) {
+    if (typeof each !== 'string') throw invalidValueError(fieldLocation(location, name), each, 'a string');
   }
-  return { ...given } as Record<string, string>;
+  return { ...input } as Record<string, string>;
 };
 
-export const bytes: Read<Buffer> = (value, place) => {
+export const bytes: Reader<Buffer> = (value, location) => {
   if (typeof value === 'string' && value.length % 4 === 0) {
     const decoded = Buffer.from(value, 'base64');
     // Decoding skips invalid characters, so detect them by checking the decoded length.
     const padding = value.endsWith('==') ? 2 : value.endsWith('=') ? 1 : 0;
     if (decoded.length === (value.length / 4) * 3 - padding) return decoded;
   }
-  throw refused(place, value, 'base64');
+  throw invalidValueError(location, value, 'base64');
 };
 
-export const time: Read<Timestamp> = (value, place) => {
+export const time: Reader<Timestamp> = (value, location) => {
   const read = typeof value === 'string' ? readTimestamp(value) : undefined;
   if (read !== undefined) return read;
-  throw refused(place, value, 'a time as in 2030-01-31T23:59:59.123Z');
+  throw invalidValueError(location, value, 'a time as in 2030-01-31T23:59:59.123Z');
 };
 
 /** Reads a timestamp as milliseconds since the epoch. */
-export const timeMs: Read<number> = (value, place) => {
-  const { seconds, nanos } = time(value, place);
+export const timeMs: Reader<number> = (value, location) => {
+  const { seconds, nanos } = time(value, location);
   return Number(seconds) * 1000 + nanos / 1_000_000;
 };
 
-export const duration: Read<Duration> = (value, place) => {
+export const duration: Reader<Duration> = (value, location) => {
   const read = typeof value === 'string' ? readDuration(value) : undefined;
   if (read !== undefined) return read;
-  throw refused(place, value, 'a duration in seconds as in 10s or 0.5s');
+  throw invalidValueError(location, value, 'a duration in seconds as in 10s or 0.5s');
 };
 
-const BY_KIND: Readonly<Record<string, readonly [Read<unknown>, absent: unknown]>> = {
+const READERS_BY_KIND: Readonly<Record<string, readonly [Reader<unknown>, absent: unknown]>> = {
   string: [text, ''],
   bool: [bool, false],
-  int32: [whole(0, 2 ** 31 - 1), 0],
+  int32: [integerBetween(0, 2 ** 31 - 1), 0],
   Timestamp: [time, null],
   Duration: [duration, null],
 };
@@ -220,28 +230,28 @@ const BY_KIND: Readonly<Record<string, readonly [Read<unknown>, absent: unknown]
  * receives in a request.
  */
 export function shapeOf<Message>(type: protobuf.Type): {
-  [Field in keyof Message]-?: Read<Required<Message>[Field]>;
+  [Field in keyof Message]-?: Reader<Required<Message>[Field]>;
 } {
   const readers = type.fieldsArray.flatMap((field) => {
     // Other field types only occur in settings that the servers reject.
-    const [read, absent] = field.map ? [strings, {}] : (readerOf(field) ?? []);
+    const [read, fallback] = field.map ? [strings, {}] : (readerOf(field) ?? []);
     if (read === undefined) return [];
     return [
       [
         field.name,
-        field.repeated ? optional(list(read), []) : optional(read, field.partOf ? undefined : absent),
+        field.repeated ? optional(list(read), []) : optional(read, field.partOf ? undefined : fallback),
       ],
     ];
   });
   return Object.fromEntries(readers);
 }
 
-function readerOf(field: protobuf.Field): (typeof BY_KIND)[string] | undefined {
+function readerOf(field: protobuf.Field): (typeof READERS_BY_KIND)[string] | undefined {
   const { resolvedType: type } = field;
   if (type instanceof protobuf.Enum) return [oneOf(...Object.keys(type.values)), type.valuesById[0]];
   return type && kindOf(field) === 'message'
     ? [record(shapeOf<Record<string, unknown>>(type)), null]
-    : BY_KIND[kindOf(field)];
+    : READERS_BY_KIND[kindOf(field)];
 }
 
 /** Formats milliseconds since the epoch as RFC 3339, with microsecond precision. */
@@ -259,16 +269,16 @@ export { writeDuration, writeTimestamp };
  * Returns a list whose items are converted while it is written (see large-json.ts). The items must not change until
  * then.
  */
-export const lazily = <T>(
+export const mapLazily = <T>(
   items: readonly T[],
   save: (item: T, index: number) => unknown,
 ): Iterable<unknown> => (items.length === 0 ? [] : items.values().map(save));
 
 /** Returns the fields without those that are empty, false, zero or unset. */
-export function meaningful(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  const kept: Record<string, unknown> = {};
-  for (const name in fields) if (!isEmpty(fields[name])) kept[name] = fields[name];
-  return kept;
+export function omitEmptyFields(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
+  const nonEmptyFields: Record<string, unknown> = {};
+  for (const name in fields) if (!isEmpty(fields[name])) nonEmptyFields[name] = fields[name];
+  return nonEmptyFields;
 }
 
 function isEmpty(value: unknown): boolean {

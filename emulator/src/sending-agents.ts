@@ -10,11 +10,15 @@ import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { loopbackLookup } from './loopback.ts';
 
-const IDLE_MS = 1_000;
+const IDLE_TIMEOUT_MS = 1_000;
 
 /** Returns one agent per URL protocol. The caller must destroy them. */
 export function sendingAgents(remoteTargets: boolean): Readonly<Record<'http:' | 'https:', Agent>> {
   // The timeout only affects idle connections.
-  const options = { keepAlive: true, timeout: IDLE_MS, ...(!remoteTargets && { lookup: loopbackLookup }) };
+  const options = {
+    keepAlive: true,
+    timeout: IDLE_TIMEOUT_MS,
+    ...(!remoteTargets && { lookup: loopbackLookup }),
+  };
   return { 'http:': new Agent(options), 'https:': new TlsAgent(options) };
 }

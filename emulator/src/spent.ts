@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 
 /** Kernel ticks per second: `USER_HZ`, which is 100 on every Linux that Node runs on. */
-const TICKS = 100;
+const TICKS_PER_SECOND = 100;
 
 /**
  * Counts this process's event loop turns while `work` runs, at most one per millisecond. On an idle machine, that is
@@ -45,13 +45,15 @@ export async function cpuMillisecondsDuring(work: () => unknown): Promise<number
 export async function childrensCpuMillisecondsDuring(
   work: () => Promise<unknown>,
 ): Promise<number | undefined> {
-  const before = childrensTicks();
+  const before = childProcessTicks();
   await work();
-  const after = childrensTicks();
-  return before === undefined || after === undefined ? undefined : ((after - before) * 1_000) / TICKS;
+  const after = childProcessTicks();
+  return before === undefined || after === undefined
+    ? undefined
+    : ((after - before) * 1_000) / TICKS_PER_SECOND;
 }
 
-function childrensTicks(): number | undefined {
+function childProcessTicks(): number | undefined {
   try {
     // cutime and cstime are fields 16 and 17 in proc(5). The split starts after the process name in parentheses.
     const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];

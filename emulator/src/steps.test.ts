@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
-import { admission, runInTurns, sort, type Steps } from './steps.ts';
+import { createCallAdmission, runInTurns, sort, type Steps } from './steps.ts';
 
 test('sort gives the same result as toSorted, with under 400 comparisons per step', () => {
   fc.assert(
@@ -35,7 +35,7 @@ test('runInTurns lets other work run during a long computation', async () => {
 });
 
 test('admission starts a burst of calls in order, a limited number per event loop turn', async () => {
-  const calls = admission(2);
+  const calls = createCallAdmission(2);
   let begun = '';
   for (const name of 'abcde') void Promise.resolve(calls.enter()).then(() => (begun += name));
   assert.equal(calls.waiting(), 3);

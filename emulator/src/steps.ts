@@ -31,7 +31,7 @@ export async function runInTurns<T>(steps: Steps<T>): Promise<T> {
   }
 }
 
-export type Admission = Readonly<{
+export type CallAdmission = Readonly<{
   /** Returns undefined if the call can start immediately, or else a promise to await. Calls start in arrival order. */
   enter(): Promise<void> | undefined;
   waiting(): number;
@@ -41,7 +41,7 @@ export type Admission = Readonly<{
  * Spreads a burst of calls over several event loop turns. Otherwise one turn would handle every call that is buffered
  * in the sockets.
  */
-export function admission(perTurn: number): Admission {
+export function createCallAdmission(perTurn: number): CallAdmission {
   const queue: (() => void)[] = [];
   let admitted = 0;
   function admitNext(): void {
@@ -60,10 +60,10 @@ export function admission(perTurn: number): Admission {
   };
 }
 
-/** Runs `act` for each item, one item per step. */
-export function* forEach<T>(items: Iterable<T>, act: (item: T) => unknown): Steps {
+/** Runs `action` for each item, one item per step. */
+export function* forEach<T>(items: Iterable<T>, action: (item: T) => unknown): Steps {
   for (const item of items) {
-    act(item);
+    action(item);
     yield;
   }
 }
@@ -79,12 +79,12 @@ export function* mapSteps<T, U>(
 }
 
 /** The number of items that one step of a sort handles. */
-const SORTED_AT_ONCE = 64;
+const ITEMS_PER_SORT_STEP = 64;
 
 /** An interruptible, stable merge sort. The items must not change while it runs. */
 export function* sort<T extends object>(items: readonly T[], compare: (a: T, b: T) => number): Steps<T[]> {
   yield;
-  if (items.length <= SORTED_AT_ONCE) return items.toSorted(compare);
+  if (items.length <= ITEMS_PER_SORT_STEP) return items.toSorted(compare);
   const middle = items.length >> 1;
   const left = yield* sort(items.slice(0, middle), compare);
   const right = yield* sort(items.slice(middle), compare);
@@ -94,7 +94,7 @@ export function* sort<T extends object>(items: readonly T[], compare: (a: T, b: 
     const b = right[r];
     if (b !== undefined && compare(b, a) < 0) merged[l + r++] = b;
     else merged[r + l++] = a;
-    if ((l + r) % SORTED_AT_ONCE === 0) yield;
+    if ((l + r) % ITEMS_PER_SORT_STEP === 0) yield;
   }
   return merged;
 }

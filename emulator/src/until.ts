@@ -5,12 +5,12 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /**
- * Polls `look` until it returns a truthy value, and resolves with that value. After two minutes of polling, rejects
- * with the message `what`, which defaults to the source of `look`. An error from `look` is rethrown immediately.
- * `pauseMs` is the poll interval. Use a longer interval if each poll makes a server do work, or the wait keeps a CPU
+ * Polls `check` until it returns a truthy value, and resolves with that value. After two minutes of polling, rejects
+ * with the message `description`, which defaults to the source of `check`. An error from `check` is rethrown immediately.
+ * `intervalMs` is the poll interval. Use a longer interval if each poll makes a server do work, or the wait keeps a CPU
  * busy.
  *
  * @example
@@ -20,14 +20,14 @@ const PATIENCE_MS = 120_000;
  * ```
  */
 export async function until<Found>(
-  look: () => Found | Promise<Found>,
-  what: string | (() => string) = () => String(look),
-  pauseMs = 5,
+  check: () => Found | Promise<Found>,
+  description: string | (() => string) = () => String(check),
+  intervalMs = 5,
 ): Promise<Exclude<Found, false | undefined | null | 0 | ''>> {
-  for (let looks = 0; looks < PATIENCE_MS / Math.max(pauseMs, 1); looks += 1) {
-    const found = await look();
-    if (found) return found as Exclude<Found, false | undefined | null | 0 | ''>;
-    await pause(pauseMs);
+  for (let polls = 0; polls < TIMEOUT_MS / Math.max(intervalMs, 1); polls += 1) {
+    const result = await check();
+    if (result) return result as Exclude<Found, false | undefined | null | 0 | ''>;
+    await pause(intervalMs);
   }
-  throw new Error(`not within two minutes: ${typeof what === 'string' ? what : what()}`);
+  throw new Error(`not within two minutes: ${typeof description === 'string' ? description : description()}`);
 }

@@ -13,14 +13,14 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 
 const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
-const OWN_SITES = new Set(['same-origin', 'none']);
+const ALLOWED_FETCH_SITES = new Set(['same-origin', 'none']);
 
 /**
  * If the request comes from another site, responds with 403 and `{"error":"…"}` without reading the body, and returns
  * true.
  */
-export function refusedForeign(request: IncomingMessage, response: ServerResponse): boolean {
-  const error = foreignRequest(request.headers);
+export function rejectIfCrossSite(request: IncomingMessage, response: ServerResponse): boolean {
+  const error = findCrossSiteProblem(request.headers);
   if (error === undefined) return false;
   // Close the connection, because the unread body may be long or endless.
   response.writeHead(403, { 'content-type': 'application/json', connection: 'close' });
@@ -29,7 +29,7 @@ export function refusedForeign(request: IncomingMessage, response: ServerRespons
 }
 
 /** Returns a one-line reason to reject the request, or undefined if it is allowed. */
-function foreignRequest(headers: IncomingHttpHeaders): string | undefined {
+function findCrossSiteProblem(headers: IncomingHttpHeaders): string | undefined {
   const { host, origin, 'sec-fetch-site': site } = headers;
   if (host === undefined || !LOOPBACK_HOST.test(host)) {
     return `The header Host is ${JSON.stringify(host ?? '')}. Expected: localhost, 127.0.0.1 or [::1], and a port.`;
@@ -37,7 +37,7 @@ function foreignRequest(headers: IncomingHttpHeaders): string | undefined {
   if (origin !== undefined && origin.toLowerCase() !== `http://${host.toLowerCase()}`) {
     return `The header Origin is ${JSON.stringify(origin)}. Expected: none, or http://${host}.`;
   }
-  if (site !== undefined && !(typeof site === 'string' && OWN_SITES.has(site.toLowerCase()))) {
+  if (site !== undefined && !(typeof site === 'string' && ALLOWED_FETCH_SITES.has(site.toLowerCase()))) {
     return `The header Sec-Fetch-Site is ${JSON.stringify(site)}. Expected: none, same-origin, or no such header.`;
   }
   return undefined;

@@ -16,17 +16,17 @@ export type Instance = Readonly<{
 }>;
 
 /** Pub/Sub redelivers the message to another instance. */
-export const STOPPING: HttpResponse = {
+export const STOPPING_RESPONSE: HttpResponse = {
   status: 503,
   body: JSON.stringify({ error: 'This instance is stopping.' }),
 };
 /** Pub/Sub backs off and redelivers the message. */
-const FULL: HttpResponse = {
+const OVERLOADED_RESPONSE: HttpResponse = {
   status: 429,
   body: JSON.stringify({ error: 'Too many bytes are in flight. Retry later.' }),
 };
 
-export async function answerBody(
+export async function handleBodyRequest(
   { room, log }: Readonly<{ room: BytesInFlight; log: Log }>,
   endpoint: Endpoint,
   request: IncomingMessage,
@@ -38,7 +38,7 @@ export async function answerBody(
     log.warn('A request ended before its body was complete.', { error: describeError(error) });
     return { status: 400, body: JSON.stringify({ error: 'The request body is incomplete.' }) };
   }
-  if (rawBody === 'no room') return FULL;
+  if (rawBody === 'no room') return OVERLOADED_RESPONSE;
   if (rawBody === undefined) {
     log.error('Rejected a request whose body is larger than any Pub/Sub message.', {
       acceptedBytes: MAX_BODY_BYTES,
@@ -52,7 +52,7 @@ export async function answerBody(
 }
 
 /** The next sweep picks up any remaining work. */
-export async function answerSweep(sweep: () => Promise<object>, log: Log): Promise<HttpResponse> {
+export async function handleSweepRequest(sweep: () => Promise<object>, log: Log): Promise<HttpResponse> {
   try {
     return { status: 200, body: JSON.stringify(await sweep()) };
   } catch (error) {

@@ -5,11 +5,11 @@ import { describeError } from 'pubsub-guarantees/internal/error-text';
 import type { ClaimStore } from 'pubsub-guarantees/dedup';
 import { redisNames } from 'pubsub-guarantees/internal/environment';
 import type { Config, DedupConfig } from './config.ts';
-import { claimCall } from './limits.ts';
+import { claimCallTimeout } from './limits.ts';
 
 export type Claims = Readonly<{ claims: ClaimStore; evictionPolicy?: Promise<string | undefined> }>;
 
-export async function claimStore(
+export async function createClaimStore(
   config: Config,
   dedup: DedupConfig,
   firestore: () => Promise<Firestore>,
@@ -17,14 +17,14 @@ export async function claimStore(
 ): Promise<Claims> {
   if (dedup.postgres !== undefined) {
     const { claimsInPostgres } = await import('./postgres-clients.ts');
-    return { claims: claimsInPostgres(dedup.postgres, claimCall(dedup.lease), log) };
+    return { claims: claimsInPostgres(dedup.postgres, claimCallTimeout(dedup.lease), log) };
   }
   if (dedup.redisUrl === undefined) {
     const { firestoreClaims } = await import('pubsub-guarantees/internal/dedup/firestore');
     return {
       claims: firestoreClaims(await firestore(), {
         collection: `${config.firestore.collectionPrefix}-claims`,
-        callTimeout: claimCall(dedup.lease),
+        callTimeout: claimCallTimeout(dedup.lease),
       }),
     };
   }
@@ -36,7 +36,7 @@ export async function claimStore(
   // Resolved after the first connection, so that the function starts even if Redis is down.
   const policy = Promise.withResolvers<string | undefined>();
   const connection = connectRedis(dedup.redisUrl, {
-    callTimeout: claimCall(dedup.lease),
+    callTimeout: claimCallTimeout(dedup.lease),
     onError: (error) => log.warn('Redis is not reachable.', { error: describeError(error) }),
     onReady(redis) {
       policy.resolve(evictionPolicy(redis));

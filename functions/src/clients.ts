@@ -12,9 +12,9 @@ import { lazyLedger, type Ledger } from 'pubsub-guarantees/schedules';
 import type { TaskQueue } from 'pubsub-guarantees/tasks';
 import { GRPC_KEEPALIVE } from 'pubsub-guarantees/internal/grpc-keepalive';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/internal/publish/pubsub';
-import { claimStore } from './claim-clients.ts';
+import { createClaimStore } from './claim-clients.ts';
 import type { Config, DedupConfig } from './config.ts';
-import { claimCall, orderCall, orderTransaction } from './limits.ts';
+import { claimCallTimeout, orderCallTimeout, orderTransactionTimeout } from './limits.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import type { SagaPorts } from './saga-clients.ts';
 import type { SagaConfig } from './saga-config.ts';
@@ -48,22 +48,25 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
   const pubsub = pubsubClient({ projectId: config.project, emulatorHost: config.emulators.pubsub });
   const publisher = pubsubPublisher(pubsub, { log });
   const needsCounters = needsOrder && config.order.start === 'counter';
-  const [once, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts, versions] = await Promise.all([
-    // A saga stores its claims in its inbox.
-    config.saga === undefined && config.dedup ? claimStore(config, config.dedup, firestore, log) : undefined,
-    config.delay && taskQueue(config.delay, config.emulators, clock),
-    needsOrder ? streamStore(config, firestore, clock) : undefined,
-    config.wake && wakePort(config, config.wake, clock, log),
-    needsCounters ? counters(config, firestore, clock) : undefined,
-    config.outbox.isOn ? outbox(config, firestore, publisher, clock, log) : undefined,
-    config.saga && sagas(config, config.saga, firestore, clock),
-    config.policies?.latest && config.dedup && versionStore(config, config.dedup, firestore, clock),
-  ]);
+  const [claimPorts, tasks, streams, wakes, counterStart, outboxPorts, sagaPorts, versions] =
+    await Promise.all([
+      // A saga stores its claims in its inbox.
+      config.saga === undefined && config.dedup
+        ? createClaimStore(config, config.dedup, firestore, log)
+        : undefined,
+      config.delay && taskQueue(config.delay, config.emulators, clock),
+      needsOrder ? createStreamStore(config, firestore, clock) : undefined,
+      config.wake && wakePort(config, config.wake, clock, log),
+      needsCounters ? counters(config, firestore, clock) : undefined,
+      config.outbox.isOn ? outbox(config, firestore, publisher, clock, log) : undefined,
+      config.saga && sagas(config, config.saga, firestore, clock),
+      config.policies?.latest && config.dedup && createVersionStore(config, config.dedup, firestore, clock),
+    ]);
   return {
     clock,
     log,
     publisher,
-    claims: once?.claims,
+    claims: claimPorts?.claims,
     tasks,
     streams,
     counters: counterStart,
@@ -73,17 +76,17 @@ export async function connect(config: Config, clock: Clock, log: Log): Promise<P
     versions,
     ledger:
       config.delay !== undefined && config.delay.ledger !== 'off'
-        ? lazyLedger(() => scheduleLedger(config, firestore, clock))
+        ? lazyLedger(() => createScheduleLedger(config, firestore, clock))
         : undefined,
     payloads:
       config.name === 'fifo' || config.delay?.payloads === true
-        ? lazyPayloads(() => payloadStore(config, firestore, clock))
+        ? lazyPayloads(() => createPayloadStore(config, firestore, clock))
         : undefined,
     subscriptionWindows: async (subscription) => {
       const { subscriptionWindows } = await import('pubsub-guarantees/internal/receive/pubsub');
       return subscriptionWindows(pubsub, subscription);
     },
-    evictionPolicy: once?.evictionPolicy ?? Promise.resolve(undefined),
+    evictionPolicy: claimPorts?.evictionPolicy ?? Promise.resolve(undefined),
   };
 }
 
@@ -91,9 +94,9 @@ type LazyFirestore = () => Promise<Firestore>;
 
 /** All stores share one client. It is slow to load, so it is created on first use. */
 function lazyFirestore(config: Config): LazyFirestore {
-  let made: Promise<Firestore> | undefined;
+  let clientPromise: Promise<Firestore> | undefined;
   return () => {
-    made ??= import('@google-cloud/firestore').then(
+    clientPromise ??= import('@google-cloud/firestore').then(
       ({ Firestore }) =>
         new Firestore({
           projectId: config.project,
@@ -101,7 +104,7 @@ function lazyFirestore(config: Config): LazyFirestore {
           ...GRPC_KEEPALIVE,
         }),
     );
-    return made;
+    return clientPromise;
   };
 }
 
@@ -131,7 +134,7 @@ async function sagas(
   return sagaPorts(config, saga, firestore, clock);
 }
 
-async function streamStore(
+async function createStreamStore(
   config: Config,
   firestore: LazyFirestore,
   clock: Clock,
@@ -139,13 +142,13 @@ async function streamStore(
   const { firestoreStreams } = await import('pubsub-guarantees/internal/order/firestore');
   return firestoreStreams(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-order`,
-    callTimeout: orderCall(config.order.lease),
-    transactionTimeout: orderTransaction(config.order.lease),
+    callTimeout: orderCallTimeout(config.order.lease),
+    transactionTimeout: orderTransactionTimeout(config.order.lease),
     clock,
   });
 }
 
-async function versionStore(
+async function createVersionStore(
   config: Config,
   { lease }: DedupConfig,
   firestore: LazyFirestore,
@@ -154,12 +157,12 @@ async function versionStore(
   const { firestoreLatest } = await import('pubsub-guarantees/policies/firestore');
   return firestoreLatest(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-claims`,
-    callTimeout: claimCall(lease),
+    callTimeout: claimCallTimeout(lease),
     clock,
   });
 }
 
-async function scheduleLedger(config: Config, firestore: LazyFirestore, clock: Clock): Promise<Ledger> {
+async function createScheduleLedger(config: Config, firestore: LazyFirestore, clock: Clock): Promise<Ledger> {
   const { firestoreLedger } = await import('pubsub-guarantees/internal/schedules/firestore');
   return firestoreLedger(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-schedules`,
@@ -167,7 +170,11 @@ async function scheduleLedger(config: Config, firestore: LazyFirestore, clock: C
   });
 }
 
-async function payloadStore(config: Config, firestore: LazyFirestore, clock: Clock): Promise<PayloadStore> {
+async function createPayloadStore(
+  config: Config,
+  firestore: LazyFirestore,
+  clock: Clock,
+): Promise<PayloadStore> {
   const { firestorePayloads } = await import('pubsub-guarantees/internal/payload/firestore');
   return firestorePayloads(await firestore(), {
     collection: `${config.firestore.collectionPrefix}-payload`,

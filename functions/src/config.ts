@@ -1,6 +1,11 @@
 /** Reads and validates a function's environment variables at startup. An invalid value stops the process. */
 import type { Duration } from 'pubsub-guarantees/internal';
-import { CLAIMING, FUNCTION_KINDS, type FunctionKind, ORDERING } from 'pubsub-guarantees/internal/config';
+import {
+  CLAIMING_KINDS,
+  FUNCTION_KINDS,
+  type FunctionKind,
+  ORDERING_KINDS,
+} from 'pubsub-guarantees/internal/config';
 import {
   bad,
   badSecret,
@@ -23,7 +28,7 @@ import { checkLimits } from './limits.ts';
 import { type OrderConfig, orderConfig } from './order-config.ts';
 import { type OutboxConfig, outboxConfig } from './outbox-config.ts';
 import { type PolicyConfig, policyConfig } from './policy-config.ts';
-import { type PostgresConfig, postgresConfig, refusePostgres } from './postgres-config.ts';
+import { type PostgresConfig, postgresConfig, rejectPostgresVariables } from './postgres-config.ts';
 import { type SagaConfig, sagaConfig } from './saga-config.ts';
 import { type WakeConfig, wakeConfig } from './wake-config.ts';
 
@@ -73,7 +78,9 @@ export type Config = Readonly<{
 }>;
 
 /** The variable that names the destination of delayed messages, for each function that delays. */
-const DELAYED_TO: Readonly<Partial<Record<FunctionKind, 'TARGET_TOPIC' | 'SOURCE_TOPIC' | 'SAGA_TOPIC'>>> = {
+const DELAY_TOPIC_VARIABLES: Readonly<
+  Partial<Record<FunctionKind, 'TARGET_TOPIC' | 'SOURCE_TOPIC' | 'SAGA_TOPIC'>>
+> = {
   delay: 'TARGET_TOPIC',
   pipeline: 'SOURCE_TOPIC',
   saga: 'SAGA_TOPIC',
@@ -87,27 +94,28 @@ export function readConfig(environment: Environment, target: string | undefined)
 }
 
 function settingsOf(environment: Environment, target: string | undefined): Config {
-  const name = FUNCTION_KINDS.find((known) => known === target);
+  const name = FUNCTION_KINDS.find((kind) => kind === target);
   if (name === undefined)
     throw bad('FUNCTION_TARGET', target, `one of ${FUNCTION_KINDS.join(', ')}, dead-letters`);
-  const local = emulators(environment);
+  const emulatorHosts = emulators(environment);
   const project = projectOf(environment);
   const saga = name === 'saga' ? sagaConfig(environment, project) : undefined;
   const targetTopic = saga === undefined ? topic(environment, project, 'TARGET_TOPIC') : undefined;
   const deadLetterTopic = topic(environment, project, 'DEAD_LETTER_TOPIC');
-  const delayedTo = DELAYED_TO[name];
-  const delay = delayedTo && delayConfig(environment, project, delayedTo);
+  const delayTopicVariable = DELAY_TOPIC_VARIABLES[name];
+  const delay = delayTopicVariable && delayConfig(environment, project, delayTopicVariable);
   const policies = policyConfig(environment, project, name);
   const returnTopic = policies?.returns?.topic;
-  distinct({
+  assertDistinctTopics({
     ...(targetTopic !== undefined && { TARGET_TOPIC: targetTopic }),
     DEAD_LETTER_TOPIC: deadLetterTopic,
-    ...(delay !== undefined && delayedTo !== 'TARGET_TOPIC' && { [String(delayedTo)]: delay.topic }),
+    ...(delay !== undefined &&
+      delayTopicVariable !== 'TARGET_TOPIC' && { [String(delayTopicVariable)]: delay.topic }),
     ...(returnTopic !== undefined && { RETURN_TOPIC: returnTopic }),
   });
   const source = optional(environment, 'SOURCE_SUBSCRIPTION');
   const order = orderConfig(environment);
-  const hasStreams = ORDERING.includes(name);
+  const hasStreams = ORDERING_KINDS.includes(name);
   return {
     name,
     project,
@@ -119,11 +127,11 @@ function settingsOf(environment: Environment, target: string | undefined): Confi
     deadLetterTopic,
     timeout: envDuration(environment, 'HANDLER_TIMEOUT'),
     firestore: firestoreNames(environment),
-    emulators: local,
+    emulators: emulatorHosts,
     order,
     outbox: outboxConfig(environment, hasStreams && order.start === 'counter', { hasRows: name === 'saga' }),
     wake: wakeConfig(environment, project, hasStreams),
-    dedup: CLAIMING.includes(name) ? dedupConfig(environment) : undefined,
+    dedup: CLAIMING_KINDS.includes(name) ? dedupConfig(environment) : undefined,
     ...(saga !== undefined && { saga }),
     ...(policies !== undefined && { policies }),
     delay: delay && { ...delay, topic: returnTopic ?? delay.topic },
@@ -151,7 +159,7 @@ function dedupConfig(environment: Environment): DedupConfig {
   if (store !== 'redis' && redisPrefix !== undefined)
     throw bad('REDIS_PREFIX', redisPrefix, 'no value, unless DEDUP_STORE=redis');
   if (store === 'postgres') return { ...settings, postgres: postgresConfig(environment) };
-  refusePostgres(environment);
+  rejectPostgresVariables(environment);
   if (store === 'firestore') return settings;
   if (redisPrefix !== undefined && !/^\S{1,100}$/.test(redisPrefix)) {
     throw bad('REDIS_PREFIX', redisPrefix, 'at most 100 characters without a space');
@@ -168,10 +176,11 @@ function dedupConfig(environment: Environment): DedupConfig {
  * Rejects topics that are the same. A message that is published to its source would loop or be dropped as its own
  * duplicate, and a dead letter on the target topic would look like a normal message.
  */
-function distinct(topics: Readonly<Record<string, string>>): void {
+function assertDistinctTopics(topics: Readonly<Record<string, string>>): void {
   const names = Object.keys(topics);
   for (const [index, variable] of names.entries()) {
-    const twin = names.slice(0, index).find((earlier) => topics[earlier] === topics[variable]);
-    if (twin !== undefined) throw bad(variable, topics[variable], `a different topic from ${twin}`);
+    const duplicateVariable = names.slice(0, index).find((earlier) => topics[earlier] === topics[variable]);
+    if (duplicateVariable !== undefined)
+      throw bad(variable, topics[variable], `a different topic from ${duplicateVariable}`);
   }
 }

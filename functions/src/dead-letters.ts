@@ -8,11 +8,11 @@ import { keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
 import { type Environment, maxBytesInFlight, required } from 'pubsub-guarantees/internal/environment';
 import { bytesInFlight, httpEndpoint, type HttpResponse } from 'pubsub-guarantees/receive';
-import { answerBody, answerSweep, type Instance, STOPPING } from './answers.ts';
+import { handleBodyRequest, handleSweepRequest, type Instance, STOPPING_RESPONSE } from './answers.ts';
 import { listenerFor } from './requests.ts';
 
 /** A sweep must release its plans before the next sweep starts a minute later. */
-const SWEEP_MS = 55_000;
+const SWEEP_TIMEOUT_MS = 55_000;
 
 /** Throws ConfigError for an invalid variable. */
 export function serveDeadLetters(environment: Environment, instance: Instance): RequestListener {
@@ -24,26 +24,31 @@ export function serveDeadLetters(environment: Environment, instance: Instance): 
     projectId: description.project,
     labels: { function: 'dead-letters' },
   });
-  const room = bytesInFlight({ limit: maxBytesInFlight(environment), clock, log, capability: 'delivery' });
+  const byteBudget = bytesInFlight({
+    limit: maxBytesInFlight(environment),
+    clock,
+    log,
+    capability: 'delivery',
+  });
   const desk = openDesk(description, { environment, clock, log });
   const { stop, counted, hasBegun } = instance.stopping(log);
-  const keep = counted(keepDeadLetters(desk));
-  const answer = async (request: IncomingMessage): Promise<HttpResponse> => {
-    if (hasBegun()) return STOPPING;
+  const storeDeadLetter = counted(keepDeadLetters(desk));
+  const handleRequest = async (request: IncomingMessage): Promise<HttpResponse> => {
+    if (hasBegun()) return STOPPING_RESPONSE;
     const name = request.url?.split('?', 1)[0]?.slice(1);
     if (name === 'sweep' && request.method === 'POST')
-      return answerSweep(
-        () => sweepPlans(desk, { deadline: clock.monotonic() + SWEEP_MS, signal: stop }),
+      return handleSweepRequest(
+        () => sweepPlans(desk, { deadline: clock.monotonic() + SWEEP_TIMEOUT_MS, signal: stop }),
         log,
       );
-    const endpoint = httpEndpoint(keep, {
+    const endpoint = httpEndpoint(storeDeadLetter, {
       consumer: name || 'unknown',
       handlerTimeout: '60s',
       clock,
       log,
       stop,
     });
-    return room.during(() => answerBody({ room, log }, endpoint, request));
+    return byteBudget.during(() => handleBodyRequest({ room: byteBudget, log }, endpoint, request));
   };
-  return listenerFor(answer, log);
+  return listenerFor(handleRequest, log);
 }

@@ -33,13 +33,13 @@ export function delayConfig(
   return {
     queues: delayQueues(environment, project),
     topic: topic(environment, project, topicVariable),
-    republisher: republisher(environment),
+    republisher: readRepublisher(environment),
     ledger: envChoice(environment, 'DELAY_LEDGER'),
     payloads: envChoice(environment, 'DELAY_PAYLOADS') === 'on',
   };
 }
 
-function republisher(environment: Environment): DelayConfig['republisher'] {
+function readRepublisher(environment: Environment): DelayConfig['republisher'] {
   const url = optional(environment, 'REPUBLISHER_URL');
   const service = republisherService(environment);
   const account = optional(environment, 'REPUBLISHER_SERVICE_ACCOUNT');
@@ -52,9 +52,9 @@ function republisher(environment: Environment): DelayConfig['republisher'] {
     throw bad('REPUBLISHER_SERVICE', service, 'no value, because REPUBLISHER_URL is set');
   const accepted = 'the email address of the account that calls REPUBLISHER_URL';
   const variable = 'REPUBLISHER_SERVICE_ACCOUNT';
-  const called = calledUrl(environment, 'REPUBLISHER_URL', url);
+  const validatedUrl = calledUrl(environment, 'REPUBLISHER_URL', url);
   return {
-    url: called,
+    url: validatedUrl,
     serviceAccount: email(variable, required(environment, variable, accepted), accepted),
   };
 }

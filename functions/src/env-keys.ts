@@ -14,5 +14,5 @@ export const envChoice = <Name extends NameOf<{ format: { enum: unknown } }>>(
 export const envDuration = (
   environment: Environment,
   name: NameOf<{ default: Duration }>,
-  least: Duration = '1s',
-): Duration => duration(environment, name, ENV_KEYS[name].default, { least });
+  minimum: Duration = '1s',
+): Duration => duration(environment, name, ENV_KEYS[name].default, { least: minimum });

@@ -15,19 +15,23 @@ import { MAX_HEADER_BYTES } from './requests.ts';
 import { serve } from './serve.ts';
 import { type Stopping, stopOnSignal } from './stopping.ts';
 
-const several = { type: 'string', multiple: true } as const;
-const { values } = parseArgs({ options: { target: several, port: several } });
+const repeatableOption = { type: 'string', multiple: true } as const;
+const { values } = parseArgs({ options: { target: repeatableOption, port: repeatableOption } });
 const { target: targets = [], port: ports = [] } = values;
 const environments = JSON.parse(process.env['ENVIRONMENTS'] ?? '{}') as Record<string, NodeJS.ProcessEnv>;
 let stopping: Stopping | undefined;
 
 for (const [index, target] of targets.entries()) {
   try {
-    const own = environments[target];
-    const listener = await serve({ ...process.env, ...own }, own?.['FUNCTION_TARGET'] ?? target, {
-      write: (line) => console.log(`[${target}] ${line}`),
-      stopping: (log) => (stopping ??= stopOnSignal(log)),
-    });
+    const functionEnvironment = environments[target];
+    const listener = await serve(
+      { ...process.env, ...functionEnvironment },
+      functionEnvironment?.['FUNCTION_TARGET'] ?? target,
+      {
+        write: (line) => console.log(`[${target}] ${line}`),
+        stopping: (log) => (stopping ??= stopOnSignal(log)),
+      },
+    );
     const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, listener);
     await once(server.listen(Number(ports[index]), '127.0.0.1'), 'listening');
   } catch (error) {

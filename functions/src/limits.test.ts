@@ -2,7 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError, toMilliseconds } from 'pubsub-guarantees';
 import { readConfig } from './config.ts';
-import { claimCall, type LimitName, orderCall, orderTransaction, RELATIONS } from './limits.ts';
+import {
+  claimCallTimeout,
+  type LimitName,
+  orderCallTimeout,
+  orderTransactionTimeout,
+  RELATIONS,
+} from './limits.ts';
 
 const BASE = {
   GOOGLE_CLOUD_PROJECT: 'p',
@@ -116,13 +122,16 @@ test('every entry of RELATIONS has a test case', () => {
 test('store timeouts fit within the lease, however short the lease is', () => {
   for (const lease of ['1s', '2s', '10s', '30s', '1h'] as const) {
     const leaseMs = toMilliseconds(lease);
-    assert.ok(toMilliseconds(claimCall(lease)) * 2 <= leaseMs, lease);
-    assert.ok(toMilliseconds(orderCall(lease)) * 2 <= leaseMs, lease);
-    assert.ok(toMilliseconds(orderTransaction(lease)) <= leaseMs, lease);
+    assert.ok(toMilliseconds(claimCallTimeout(lease)) * 2 <= leaseMs, lease);
+    assert.ok(toMilliseconds(orderCallTimeout(lease)) * 2 <= leaseMs, lease);
+    assert.ok(toMilliseconds(orderTransactionTimeout(lease)) <= leaseMs, lease);
     readConfig({ ...BASE, DEDUP_LEASE: lease }, 'dedup');
     readConfig({ ...BASE, ORDER_LEASE: lease }, 'fifo');
   }
-  assert.deepEqual([claimCall('1h'), orderCall('1h'), orderTransaction('1h')], ['5s', '10s', '20s']);
+  assert.deepEqual(
+    [claimCallTimeout('1h'), orderCallTimeout('1h'), orderTransactionTimeout('1h')],
+    ['5s', '10s', '20s'],
+  );
 });
 
 test('readConfig skips relations between settings that the function does not use', () => {

@@ -9,16 +9,16 @@ import { bad } from 'pubsub-guarantees/internal/environment';
 import type { OrderConfig } from './order-config.ts';
 
 /** The default `minimumHandlerTime` of `dedup`, which starts no handler with less time left. */
-const ONCE_LEAST = '5s';
+const MIN_HANDLER_TIME = '5s';
 /** The time limit of one publish, including the retries of `pubsubPublisher`. */
-const PUBLISH = '10s';
+const PUBLISH_TIMEOUT = '10s';
 /** Pub/Sub redelivers after this time: https://cloud.google.com/pubsub/docs/lease-management */
-const LONGEST_ACK_DEADLINE = '600s';
+const MAX_ACK_DEADLINE = '600s';
 
 /** The timeouts of store calls. A short lease lowers them. */
-const CLAIM_CALL = '5s';
-const ORDER_CALL = '10s';
-const ORDER_TRANSACTION = '20s';
+const CLAIM_CALL_TIMEOUT = '5s';
+const ORDER_CALL_TIMEOUT = '10s';
+const ORDER_TRANSACTION_TIMEOUT = '20s';
 
 /** An environment variable, or in lowercase a built-in limit. */
 export type LimitName =
@@ -110,13 +110,15 @@ export const RELATIONS: readonly Relation[] = [
 ];
 
 /** Returns the timeout of a store call for the given lease. */
-export const claimCall = (lease: Duration): Duration => atMost(CLAIM_CALL, toMilliseconds(lease) / 2);
-export const orderCall = (lease: Duration): Duration => atMost(ORDER_CALL, toMilliseconds(lease) / 2);
-export const orderTransaction = (lease: Duration): Duration =>
-  atMost(ORDER_TRANSACTION, toMilliseconds(lease));
+export const claimCallTimeout = (lease: Duration): Duration =>
+  capDuration(CLAIM_CALL_TIMEOUT, toMilliseconds(lease) / 2);
+export const orderCallTimeout = (lease: Duration): Duration =>
+  capDuration(ORDER_CALL_TIMEOUT, toMilliseconds(lease) / 2);
+export const orderTransactionTimeout = (lease: Duration): Duration =>
+  capDuration(ORDER_TRANSACTION_TIMEOUT, toMilliseconds(lease));
 
-const atMost = (longest: Duration, milliseconds: number): Duration =>
-  toMilliseconds(longest) <= milliseconds ? longest : `${Math.floor(milliseconds)}ms`;
+const capDuration = (maximum: Duration, milliseconds: number): Duration =>
+  toMilliseconds(maximum) <= milliseconds ? maximum : `${Math.floor(milliseconds)}ms`;
 
 /** The part of a function's configuration that sets limits. */
 type Config = Readonly<{
@@ -135,19 +137,19 @@ function limitsOf(config: Config): Limits {
   const hasStreams = name === 'fifo' || name === 'pipeline';
   return {
     HANDLER_TIMEOUT: timeout,
-    'publish timeout': PUBLISH,
-    'longest ack deadline': LONGEST_ACK_DEADLINE,
+    'publish timeout': PUBLISH_TIMEOUT,
+    'longest ack deadline': MAX_ACK_DEADLINE,
     ...(functionTimeout !== undefined && { FUNCTION_TIMEOUT: functionTimeout }),
     ...(dedup !== undefined && {
       DEDUP_LEASE: dedup.lease,
       DEDUP_RETENTION: dedup.retention,
-      'minimum handler time': ONCE_LEAST,
-      'claim store timeout': claimCall(dedup.lease),
+      'minimum handler time': MIN_HANDLER_TIME,
+      'claim store timeout': claimCallTimeout(dedup.lease),
     }),
     ...(hasStreams && {
       ORDER_LEASE: order.lease,
-      'stream store timeout': orderCall(order.lease),
-      'stream transaction timeout': orderTransaction(order.lease),
+      'stream store timeout': orderCallTimeout(order.lease),
+      'stream transaction timeout': orderTransactionTimeout(order.lease),
       ...(order.onGap === 'skip' && { ORDER_GAP_TIMEOUT: order.gap.timeout }),
     }),
   };
@@ -157,29 +159,29 @@ function limitsOf(config: Config): Limits {
 export function checkLimits(config: Config): void {
   const limits = limitsOf(config);
   for (const relation of RELATIONS) {
-    const error = broken(relation, limits);
+    const error = violationOf(relation, limits);
     if (error !== undefined) throw error;
   }
 }
 
-function broken(
+function violationOf(
   { small, times = 1, large, isBelow, reason }: Relation,
   limits: Limits,
 ): ConfigError | undefined {
   const [low, high] = [limits[small], limits[large]];
   if (low === undefined || high === undefined) return undefined;
-  const needed = toMilliseconds(low) * times;
-  const given = toMilliseconds(high);
-  if (isBelow === true ? needed < given : needed <= given) return undefined;
+  const requiredMs = toMilliseconds(low) * times;
+  const availableMs = toMilliseconds(high);
+  if (isBelow === true ? requiredMs < availableMs : requiredMs <= availableMs) return undefined;
   const multiple = times === 1 ? '' : `${times} times `;
   // Report the error on a variable. If both limits are variables, use the smaller one.
   if (!isVariable(small)) {
     return bad(large, high, `at least ${multiple}the ${small} (${low}), because ${reason}`);
   }
   const bound = isVariable(large) ? `${large} (${high})` : `the ${large} (${high})`;
-  const word =
+  const comparison =
     isBelow === true ? 'less than' : times === 1 ? 'at most' : `at most ${FRACTIONS[times] ?? 'a part'} of`;
-  return bad(small, low, `${word} ${bound}, because ${reason}`);
+  return bad(small, low, `${comparison} ${bound}, because ${reason}`);
 }
 
 const FRACTIONS: Readonly<Record<number, string>> = { 2: 'half', 3: 'a third' };

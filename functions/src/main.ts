@@ -6,7 +6,7 @@ import { raiseHeaderLimit, takeRequests } from './requests.ts';
 import { serve } from './serve.ts';
 import { stopOnSignal } from './stopping.ts';
 
-const THROUGH_MIDDLEWARE =
+const MIDDLEWARE_WARNING =
   'Requests are passing through the Functions Framework middleware, which may reject unwrapped pushes. Set PORT to the port that the framework listens on.';
 
 // The framework takes each of them as a flag or as a variable.
@@ -21,7 +21,7 @@ try {
   let hasWarned = false;
   // Reached only if `takeRequests` does not find the server.
   http(String(target), (request, response) => {
-    if (!hasWarned) jsonLog(write).warn(THROUGH_MIDDLEWARE);
+    if (!hasWarned) jsonLog(write).warn(MIDDLEWARE_WARNING);
     hasWarned = true;
     listener(request, response);
   });

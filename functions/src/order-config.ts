@@ -27,7 +27,7 @@ export type OrderConfig = Readonly<{
 /** A deprecated variable, its replacement, and the current value for each of its values. */
 type Alias<Value> = Readonly<{ name: string; replacement: string; values: ReadonlyMap<string, Value> }>;
 
-const POISON: Alias<OrderConfig['onPoison']> = {
+const POISON_ALIAS: Alias<OrderConfig['onPoison']> = {
   name: 'ORDER_POISON',
   replacement: 'ORDER_ON_POISON',
   values: new Map([
@@ -35,7 +35,7 @@ const POISON: Alias<OrderConfig['onPoison']> = {
     ['skip', 'skip'],
   ]),
 };
-const GAP: Alias<OrderConfig['onGap']> = {
+const GAP_ALIAS: Alias<OrderConfig['onGap']> = {
   name: 'ORDER_GAP',
   replacement: 'ORDER_ON_GAP',
   values: new Map([
@@ -50,10 +50,10 @@ export function orderConfig(environment: Environment): OrderConfig {
     start:
       optional(environment, 'ORDER_START') === 'counter'
         ? 'counter'
-        : whole(environment, 'ORDER_START', ENV_KEYS.ORDER_START.default, ', or counter'),
-    maxAttempts: whole(environment, 'ORDER_MAX_ATTEMPTS', ENV_KEYS.ORDER_MAX_ATTEMPTS.default),
-    onPoison: orDeprecated(environment, POISON, envChoice(environment, 'ORDER_ON_POISON')),
-    onGap: orDeprecated(environment, GAP, envChoice(environment, 'ORDER_ON_GAP')),
+        : positiveInteger(environment, 'ORDER_START', ENV_KEYS.ORDER_START.default, ', or counter'),
+    maxAttempts: positiveInteger(environment, 'ORDER_MAX_ATTEMPTS', ENV_KEYS.ORDER_MAX_ATTEMPTS.default),
+    onPoison: applyDeprecatedAlias(environment, POISON_ALIAS, envChoice(environment, 'ORDER_ON_POISON')),
+    onGap: applyDeprecatedAlias(environment, GAP_ALIAS, envChoice(environment, 'ORDER_ON_GAP')),
     gap: {
       timeout: envDuration(environment, 'ORDER_GAP_TIMEOUT'),
     },
@@ -65,36 +65,41 @@ export function orderConfig(environment: Environment): OrderConfig {
 
 /** One warning for each deprecated variable that is set. */
 export function deprecationWarnings(environment: Environment): readonly string[] {
-  return [POISON, GAP].flatMap(({ name, replacement, values }) => {
+  return [POISON_ALIAS, GAP_ALIAS].flatMap(({ name, replacement, values }) => {
     const value = values.get(optional(environment, name) ?? '');
     return value === undefined ? [] : [`${name} is deprecated. Set ${replacement}=${value} instead.`];
   });
 }
 
 /** Returns the value of the deprecated variable if it is set, or else `current`. Throws if both are set and disagree. */
-function orDeprecated<Value>(
+function applyDeprecatedAlias<Value>(
   environment: Environment,
   { name, replacement, values }: Alias<Value>,
   current: Value,
 ): Value {
-  const given = optional(environment, name);
-  if (given === undefined) return current;
-  const value = values.get(given);
-  if (value === undefined) throw bad(name, given, [...values.keys()].join(' or '));
-  const other = optional(environment, replacement);
-  if (other !== undefined && value !== current)
+  const deprecatedValue = optional(environment, name);
+  if (deprecatedValue === undefined) return current;
+  const value = values.get(deprecatedValue);
+  if (value === undefined) throw bad(name, deprecatedValue, [...values.keys()].join(' or '));
+  const replacementValue = optional(environment, replacement);
+  if (replacementValue !== undefined && value !== current)
     throw bad(
       name,
-      given,
-      `a value that agrees with ${replacement}=${other}. Remove ${name}, which is deprecated`,
+      deprecatedValue,
+      `a value that agrees with ${replacement}=${replacementValue}. Remove ${name}, which is deprecated`,
     );
   return value;
 }
 
-function whole(environment: Environment, variable: string, standard: number, or = ''): number {
+function positiveInteger(
+  environment: Environment,
+  variable: string,
+  defaultValue: number,
+  alternatives = '',
+): number {
   const value = optional(environment, variable);
-  if (value === undefined) return standard;
+  if (value === undefined) return defaultValue;
   const number = /^[1-9][0-9]{0,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (!Number.isSafeInteger(number)) throw bad(variable, value, `an integer of 1 or more${or}`);
+  if (!Number.isSafeInteger(number)) throw bad(variable, value, `an integer of 1 or more${alternatives}`);
   return number;
 }

@@ -47,7 +47,7 @@ export async function outboxStore(
   const { collectionPrefix: prefix } = config.firestore;
   const { counters, scope } = countersOf(config);
   return firestoreOutbox(firestore, {
-    rows: rowsOf(config),
+    rows: rowsCollectionOf(config),
     streams: `${prefix}-outbox-streams`,
     counters,
     ...scope,
@@ -70,13 +70,13 @@ export async function outboxPorts(
   ]);
   const { collectionPrefix: prefix } = config.firestore;
   const payloads = firestorePayloads(firestore, { collection: `${prefix}-payload`, clock });
-  const relayed = relay(store, publisher, { clock, log, payloads });
+  const outboxRelay = relay(store, publisher, { clock, log, payloads });
   const { database } = config.firestore;
-  const created = outboxTrigger(relayed, { rows: rowsOf(config), database });
-  return { repair: relayed.repair, sweep: relayed.sweep, created, payloads };
+  const onRowCreated = outboxTrigger(outboxRelay, { rows: rowsCollectionOf(config), database });
+  return { repair: outboxRelay.repair, sweep: outboxRelay.sweep, created: onRowCreated, payloads };
 }
 
-const rowsOf = ({ firestore }: Config): string => `${firestore.collectionPrefix}-outbox-rows`;
+const rowsCollectionOf = ({ firestore }: Config): string => `${firestore.collectionPrefix}-outbox-rows`;
 
 const countersOf = ({ firestore, outbox }: Config) => ({
   counters: `${firestore.collectionPrefix}-counters`,

@@ -16,7 +16,7 @@ export type OutboxConfig = Readonly<{
   retention?: Duration;
 }>;
 
-const LONGEST_SCOPE_BYTES = 1_024;
+const MAX_SCOPE_BYTES = 1_024;
 const MAX_SHARDS = 256;
 
 /**
@@ -30,7 +30,7 @@ export function outboxConfig(
 ): OutboxConfig {
   const isOn = choice(environment, 'OUTBOX', hasRows ? ['on'] : ['off', 'on']) === 'on';
   const shards = shardsOf(environment, isOn);
-  const rest = {
+  const baseConfig = {
     isOn,
     ...(shards !== undefined && { shards }),
     ...(optional(environment, 'OUTBOX_RETENTION') !== undefined && {
@@ -38,14 +38,14 @@ export function outboxConfig(
     }),
   };
   const counterScope = optional(environment, 'COUNTER_SCOPE');
-  if (counterScope === undefined) return rest;
+  if (counterScope === undefined) return baseConfig;
   if (!isOn && !usesCounters) {
     throw bad('COUNTER_SCOPE', counterScope, 'no value, unless OUTBOX=on or ORDER_START=counter');
   }
-  if (Buffer.byteLength(counterScope) > LONGEST_SCOPE_BYTES) {
-    throw bad('COUNTER_SCOPE', counterScope, `at most ${LONGEST_SCOPE_BYTES} bytes`);
+  if (Buffer.byteLength(counterScope) > MAX_SCOPE_BYTES) {
+    throw bad('COUNTER_SCOPE', counterScope, `at most ${MAX_SCOPE_BYTES} bytes`);
   }
-  return { ...rest, counterScope };
+  return { ...baseConfig, counterScope };
 }
 
 function shardsOf(environment: Environment, isOn: boolean): number | undefined {

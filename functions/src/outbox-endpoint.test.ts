@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Log, PermanentError, silent, TransientError } from 'pubsub-guarantees';
 import type { Tailed } from 'pubsub-guarantees/outbox';
-import { answerCreated } from './outbox-endpoint.ts';
+import { handleRowCreated } from './outbox-endpoint.ts';
 
 const REQUEST = { headers: {}, rawBody: Buffer.from('event') };
 
@@ -13,7 +13,7 @@ async function answered(created: () => Promise<Tailed>) {
     error: (text, fields) => void lines.push(`${text}: ${String(fields?.['event'])}`),
     warn: (text) => void lines.push(text),
   };
-  const { status, body } = await answerCreated(REQUEST, created, log);
+  const { status, body } = await handleRowCreated(REQUEST, created, log);
   return { status, body: JSON.parse(body) as unknown, lines };
 }
 

@@ -11,13 +11,13 @@ import type { DocumentEvent, Tailed } from 'pubsub-guarantees/outbox';
 import type { HttpRequest, HttpResponse } from 'pubsub-guarantees/receive';
 
 /** Returns 200, 400 if the event is not about an outbox row, or 503 if the row could not be read or published. */
-export async function answerCreated(
+export async function handleRowCreated(
   request: Pick<HttpRequest, 'headers' | 'rawBody'>,
-  created: (event: DocumentEvent) => Promise<Tailed>,
+  onRowCreated: (event: DocumentEvent) => Promise<Tailed>,
   log: Log,
 ): Promise<HttpResponse> {
   try {
-    const outcome = await created(request);
+    const outcome = await onRowCreated(request);
     return { status: outcome === 'failed' ? 503 : 200, body: JSON.stringify({ outcome }) };
   } catch (error) {
     const text = describeError(error);

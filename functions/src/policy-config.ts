@@ -2,7 +2,7 @@
 import { ConfigError } from 'pubsub-guarantees/internal';
 import {
   COMBINATION_RULES,
-  DELAYING,
+  DELAYING_KINDS,
   evaluate,
   FORMATS,
   FUNCTION_KINDS,
@@ -39,14 +39,15 @@ export function policyConfig(
   project: string,
   kind: FunctionKind,
 ): PolicyConfig | undefined {
-  const entries = POLICY_NAMES.filter((policy) => isOn(environment, kind, policy)).map((policy) => [
-    policy,
-    readPolicy(environment, policy),
-  ]);
+  const entries = POLICY_NAMES.filter((policy) => isPolicyEnabled(environment, kind, policy)).map(
+    (policy) => [policy, readPolicy(environment, policy)],
+  );
   if (entries.length === 0) return undefined;
   const policies = Object.fromEntries(entries) as Policies;
   checkRules(environment, kind, policies);
-  return DELAYING.includes(kind) ? { ...policies, returns: returnPath(environment, project) } : policies;
+  return DELAYING_KINDS.includes(kind)
+    ? { ...policies, returns: returnPath(environment, project) }
+    : policies;
 }
 
 /** Returns a function's settings in the form that the rules and warnings of the config model describe. */
@@ -62,14 +63,16 @@ export function ruleSubject(
 }
 
 /** Returns whether any variable of the policy is set, and rejects one that this kind of function would ignore. */
-function isOn(environment: Environment, kind: FunctionKind, policy: PolicyName): boolean {
-  const set = policyKeys(policy).filter(([, { variable }]) => optional(environment, variable) !== undefined);
-  for (const [, { variable, kinds = POLICIES[policy].kinds ?? FUNCTION_KINDS }] of set) {
+function isPolicyEnabled(environment: Environment, kind: FunctionKind, policy: PolicyName): boolean {
+  const keysInUse = policyKeys(policy).filter(
+    ([, { variable }]) => optional(environment, variable) !== undefined,
+  );
+  for (const [, { variable, kinds = POLICIES[policy].kinds ?? FUNCTION_KINDS }] of keysInUse) {
     if (kinds.includes(kind)) continue;
     const accepted = `no value in a ${kind} function. It applies only to ${kinds.join(' or ')}`;
     throw bad(variable, environment[variable], accepted);
   }
-  return set.length > 0;
+  return keysInUse.length > 0;
 }
 
 function readPolicy(environment: Environment, policy: PolicyName): object {
@@ -120,8 +123,8 @@ function checkRules(environment: Environment, kind: FunctionKind, policies: Poli
       ([key, variable]) => key.startsWith(`${finding.key}.`) && optional(environment, variable),
     ) ?? [];
   const path = variables.get(finding.key) ?? firstSet;
-  const given = optional(environment, path);
-  const value = given === undefined ? 'at its default' : JSON.stringify(given);
+  const rawValue = optional(environment, path);
+  const value = rawValue === undefined ? 'at its default' : JSON.stringify(rawValue);
   const subject = variables.has(finding.key) ? 'it' : finding.key;
   throw new ConfigError('INVALID_OPTION', `${path} is ${value}, but ${subject} ${reason}.`, {
     option: { path, value, accepted: reason },
@@ -129,14 +132,16 @@ function checkRules(environment: Environment, kind: FunctionKind, policies: Poli
 }
 
 function returnPath(environment: Environment, project: string): NonNullable<PolicyConfig['returns']> {
-  const need = (variable: string, purpose: string): string =>
+  const requireVariable = (variable: string, purpose: string): string =>
     required(environment, variable, `${purpose}. A function that delays messages needs it for any policy`);
   const subscription = (variable: string, purpose: string): string =>
-    fullName(project, 'subscriptions', variable, need(variable, purpose));
-  need('RETURN_TOPIC', 'a private topic through which delayed messages come back');
-  const returning = subscription('RETURN_SUBSCRIPTION', 'the push subscription of RETURN_TOPIC');
+    fullName(project, 'subscriptions', variable, requireVariable(variable, purpose));
+  requireVariable('RETURN_TOPIC', 'a private topic through which delayed messages come back');
+  const returnSubscription = subscription('RETURN_SUBSCRIPTION', 'the push subscription of RETURN_TOPIC');
   // Without it, returned messages would have other claims, schedules and streams than new messages.
-  if (subscription('SOURCE_SUBSCRIPTION', 'the subscription that delivers new messages') === returning)
-    throw bad('RETURN_SUBSCRIPTION', returning, 'a different subscription from SOURCE_SUBSCRIPTION');
-  return { topic: topic(environment, project, 'RETURN_TOPIC'), subscription: returning };
+  if (
+    subscription('SOURCE_SUBSCRIPTION', 'the subscription that delivers new messages') === returnSubscription
+  )
+    throw bad('RETURN_SUBSCRIPTION', returnSubscription, 'a different subscription from SOURCE_SUBSCRIPTION');
+  return { topic: topic(environment, project, 'RETURN_TOPIC'), subscription: returnSubscription };
 }

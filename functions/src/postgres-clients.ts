@@ -9,7 +9,7 @@ import { postgresClaims } from 'pubsub-guarantees/dedup/postgres';
 import type { PostgresConfig } from './postgres-config.ts';
 
 /** The OAuth scope of an IAM login: https://cloud.google.com/sql/docs/postgres/iam-logins#log-in-with-manual */
-const LOGIN = 'https://www.googleapis.com/auth/sqlservice.login';
+const LOGIN_SCOPE = 'https://www.googleapis.com/auth/sqlservice.login';
 
 export function claimsInPostgres(
   { url, schema, byIam, connections }: PostgresConfig,
@@ -32,6 +32,6 @@ export function claimsInPostgres(
 
 /** Called for each new connection. The auth client caches the token until it expires. */
 function loginToken(): () => Promise<string> {
-  const auth = new GoogleAuth({ scopes: [LOGIN] });
+  const auth = new GoogleAuth({ scopes: [LOGIN_SCOPE] });
   return async () => (await auth.getAccessToken()) ?? '';
 }

@@ -50,7 +50,8 @@ export function postgresConfig(environment: Environment): PostgresConfig {
 }
 
 /** Throws ConfigError if a Postgres variable is set for another store. */
-export function refusePostgres(environment: Environment): void {
-  const given = VARIABLES.find((variable) => optional(environment, variable) !== undefined);
-  if (given !== undefined) throw badSecret(given, 'set', 'no value, unless DEDUP_STORE=postgres');
+export function rejectPostgresVariables(environment: Environment): void {
+  const strayVariable = VARIABLES.find((variable) => optional(environment, variable) !== undefined);
+  if (strayVariable !== undefined)
+    throw badSecret(strayVariable, 'set', 'no value, unless DEDUP_STORE=postgres');
 }

@@ -23,37 +23,37 @@ export const MAX_BODY_BYTES = 32 * 1_048_576;
  */
 export const MAX_HEADER_BYTES = 160 * 1_024;
 
-const LISTENING = 'tracing:net.server.listen:asyncEnd';
+const LISTEN_CHANNEL = 'tracing:net.server.listen:asyncEnd';
 
 /** The framework creates its server without options, so this raises the limit of each server that starts to listen. */
 export function raiseHeaderLimit(): void {
-  subscribe(LISTENING, (event) => {
+  subscribe(LISTEN_CHANNEL, (event) => {
     const { server } = event as Readonly<{ server: { maxHeaderSize?: number } }>;
     server.maxHeaderSize ??= Math.max(MAX_HEADER_BYTES, maxHeaderSize);
   });
 }
 
 /** Node publishes here before a server emits `request` (https://nodejs.org/api/diagnostics_channel.html#http). */
-const REQUEST_START = 'http.server.request.start';
+const REQUEST_START_CHANNEL = 'http.server.request.start';
 
 /**
  * Replaces the request listeners of the server on `port` when its first request arrives. Other servers, such as a
  * metrics exporter, are unaffected.
  */
 export function takeRequests(port: number, listener: RequestListener): void {
-  const take = (event: unknown): void => {
+  const onRequestStart = (event: unknown): void => {
     const { server, socket } = event as Readonly<{ server: Server; socket: Socket }>;
     if (socket.localPort !== port) return;
     server.removeAllListeners('request').on('request', listener);
     // Node 22 skips the channel's next subscriber if one unsubscribes during an event.
-    queueMicrotask(() => unsubscribe(REQUEST_START, take));
+    queueMicrotask(() => unsubscribe(REQUEST_START_CHANNEL, onRequestStart));
   };
-  subscribe(REQUEST_START, take);
+  subscribe(REQUEST_START_CHANNEL, onRequestStart);
 }
 
-/** Sends the result of `answer` as JSON. A rejection is logged and returns 500, so the sender retries. */
+/** Sends the result of `handleRequest` as JSON. A rejection is logged and returns 500, so the sender retries. */
 export function listenerFor(
-  answer: (request: IncomingMessage) => Promise<HttpResponse>,
+  handleRequest: (request: IncomingMessage) => Promise<HttpResponse>,
   log: Log,
 ): RequestListener {
   return (request, response) => {
@@ -62,7 +62,7 @@ export function listenerFor(
       if (status !== 204) response.setHeader('content-type', 'application/json; charset=utf-8');
       response.end(body);
     };
-    answer(request).then(send, (error: unknown) => {
+    handleRequest(request).then(send, (error: unknown) => {
       log.error('A request failed.', { error: error instanceof Error ? error.stack : String(error) });
       send({ status: 500, body: JSON.stringify({ error: 'The function failed. See its log.' }) });
     });
@@ -70,34 +70,35 @@ export function listenerFor(
 }
 
 /**
- * Returns the body, undefined if it is too large, or `no room` if `take` rejects its bytes. `take` gets the declared
+ * Returns the body, undefined if it is too large, or `no room` if `onRequestStart` rejects its bytes. `onRequestStart` gets the declared
  * length, or else each chunk's length. Rejects if the request ends early. `rawBody` is set if the framework has already
  * read the body.
  */
 export async function bodyOf(
   request: IncomingMessage & Readonly<{ rawBody?: Buffer }>,
-  take: (bytes: number) => boolean = () => true,
+  reserveBytes: (bytes: number) => boolean = () => true,
 ): Promise<Buffer | 'no room' | undefined> {
-  if (request.rawBody !== undefined) return take(request.rawBody.length) ? request.rawBody : 'no room';
-  const declared = Number(request.headers['content-length'] ?? Number.NaN);
-  const isKnown = declared <= MAX_BODY_BYTES;
-  if (isKnown && !take(declared)) return 'no room';
+  if (request.rawBody !== undefined)
+    return reserveBytes(request.rawBody.length) ? request.rawBody : 'no room';
+  const declaredLength = Number(request.headers['content-length'] ?? Number.NaN);
+  const hasUsableLength = declaredLength <= MAX_BODY_BYTES;
+  if (hasUsableLength && !reserveBytes(declaredLength)) return 'no room';
   // Allocate the final buffer, because concatenating chunks would double the memory use.
-  const known = isKnown ? Buffer.allocUnsafeSlow(declared) : undefined;
+  const preallocated = hasUsableLength ? Buffer.allocUnsafeSlow(declaredLength) : undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Read and discard the rest of an oversized body, so that the response can be sent.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (known !== undefined) {
-      chunk.copy(known, bytes - chunk.length);
+    if (preallocated !== undefined) {
+      chunk.copy(preallocated, bytes - chunk.length);
     } else if (bytes > MAX_BODY_BYTES) {
       chunks.length = 0;
     } else {
-      if (!take(chunk.length)) return 'no room';
+      if (!reserveBytes(chunk.length)) return 'no room';
       chunks.push(chunk);
     }
   }
   if (bytes > MAX_BODY_BYTES) return undefined;
-  return known ?? Buffer.concat(chunks, bytes);
+  return preallocated ?? Buffer.concat(chunks, bytes);
 }

@@ -11,7 +11,7 @@ import type { InboxStore } from 'pubsub-guarantees/dedup';
 import { bad } from 'pubsub-guarantees/internal/environment';
 import type { SagaDefinition, SagaStore } from 'pubsub-guarantees/sagas';
 import type { Config } from './config.ts';
-import { claimCall } from './limits.ts';
+import { claimCallTimeout } from './limits.ts';
 import { outboxStore } from './outbox-clients.ts';
 import type { SagaConfig } from './saga-config.ts';
 
@@ -28,7 +28,7 @@ export async function sagaPorts(
   firestore: () => Promise<Firestore>,
   clock: Clock,
 ): Promise<SagaPorts> {
-  const definitions = await definitionsIn(module);
+  const definitions = await loadDefinitions(module);
   const [{ firestoreSagas }, { firestoreInbox }, client] = await Promise.all([
     import('pubsub-guarantees/sagas/firestore'),
     import('pubsub-guarantees/internal/dedup/firestore'),
@@ -42,28 +42,28 @@ export async function sagaPorts(
       collection: `${prefix}-claims`,
       outbox: await outboxStore(config, client, clock),
       clock,
-      ...(config.dedup !== undefined && { callTimeout: claimCall(config.dedup.lease) }),
+      ...(config.dedup !== undefined && { callTimeout: claimCallTimeout(config.dedup.lease) }),
     }),
   };
 }
 
 /** A relative path starts at the working directory, which is the source folder of a deployed function. */
-async function definitionsIn(module: string): Promise<readonly SagaDefinition[]> {
+async function loadDefinitions(module: string): Promise<readonly SagaDefinition[]> {
   let loaded: Readonly<{ default?: unknown }>;
   try {
     loaded = (await import(pathToFileURL(resolve(module)).href)) as typeof loaded;
   } catch (error) {
     const reason = describeError(error);
     const value = `${JSON.stringify(module)}, which cannot be loaded: ${reason}`;
-    const option = { path: 'SAGA_MODULE', value, accepted: ACCEPTED };
-    throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}. Expected: ${ACCEPTED}.`, {
+    const option = { path: 'SAGA_MODULE', value, accepted: EXPECTED_MODULE };
+    throw new ConfigError('INVALID_OPTION', `SAGA_MODULE is ${value}. Expected: ${EXPECTED_MODULE}.`, {
       cause: error,
       option,
     });
   }
   const { default: list } = loaded;
-  if (!Array.isArray(list) || list.length === 0) throw bad('SAGA_MODULE', module, ACCEPTED);
+  if (!Array.isArray(list) || list.length === 0) throw bad('SAGA_MODULE', module, EXPECTED_MODULE);
   return list as readonly SagaDefinition[];
 }
 
-const ACCEPTED = 'a file whose default export is a non-empty array of sagas from defineSaga';
+const EXPECTED_MODULE = 'a file whose default export is a non-empty array of sagas from defineSaga';

@@ -6,11 +6,17 @@
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees/internal';
-import { ownWarnings } from 'pubsub-guarantees/internal/config';
+import { consumerWarnings } from 'pubsub-guarantees/internal/config';
 import { untilStopped } from 'pubsub-guarantees/publish';
 import { bytesInFlight, httpEndpoint, type HttpResponse, payloadsThatFit } from 'pubsub-guarantees/receive';
 import type { StreamWake, WakeStream } from 'pubsub-guarantees/order';
-import { answerBody, answerSweep, type Endpoint, type Instance, STOPPING } from './answers.ts';
+import {
+  handleBodyRequest,
+  handleSweepRequest,
+  type Endpoint,
+  type Instance,
+  STOPPING_RESPONSE,
+} from './answers.ts';
 import { connect } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
 import { deprecationWarnings } from './order-config.ts';
@@ -18,7 +24,7 @@ import { pipeline } from './pipelines.ts';
 import { ruleSubject } from './policy-config.ts';
 import type { OutboxPorts } from './outbox-clients.ts';
 import { listenerFor } from './requests.ts';
-import { runSweeps, withDeprecatedFields, withinLimit } from './sweeping.ts';
+import { runSweeps, withDeprecatedFields, withHandlerTimeout } from './sweeping.ts';
 import { checkWindowsAtStart, enforceWindows } from './timeout-warnings.ts';
 
 /** Rejects with ConfigError if `environment` is invalid for the function `target`. */
@@ -37,22 +43,25 @@ export async function serve(
     debug: config.debug,
   });
   for (const warning of deprecationWarnings(environment)) log.warn(warning);
-  for (const { text } of ownWarnings(config.consumer, ruleSubject(environment, config.name, config.policies)))
+  for (const { text } of consumerWarnings(
+    config.consumer,
+    ruleSubject(environment, config.name, config.policies),
+  ))
     log.warn(text, { event: 'config_warning' });
   if (environment['COLD_START']) log.warn('COLD_START is deprecated and has no effect. Remove it.');
   const { stop, counted, hasBegun, whenStopped } = instance.stopping(log);
-  const connected = await connect(config, clock, log);
-  const room = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });
-  const { publisher, payloads } = connected;
+  const basePorts = await connect(config, clock, log);
+  const byteBudget = bytesInFlight({ limit: config.maxBytesInFlight, clock, log, capability: 'delivery' });
+  const { publisher, payloads } = basePorts;
   const ports = {
-    ...connected,
+    ...basePorts,
     publisher: untilStopped(publisher, stop),
-    payloads: payloads && payloadsThatFit(payloads, room),
+    payloads: payloads && payloadsThatFit(payloads, byteBudget),
   };
   await enforceWindows(config, ports);
   const { handler, sweeps, wake, stop: releaseStreams } = await pipeline(config, ports);
   if (releaseStreams !== undefined) whenStopped(releaseStreams);
-  const isSwept = Object.keys(sweeps).length > 0;
+  const hasSweeps = Object.keys(sweeps).length > 0;
   const endpoint = httpEndpoint(counted(checkWindowsAtStart(config, ports)(handler)), {
     consumer: config.consumer,
     ...(config.source !== undefined && { source: config.source }),
@@ -64,19 +73,22 @@ export async function serve(
     stop,
   });
   const endpoints = await otherEndpoints(config, clock, log, { wake, outbox: ports.outbox, stop });
-  const answer = (request: IncomingMessage): Promise<HttpResponse> => {
+  const routeRequest = (request: IncomingMessage): Promise<HttpResponse> => {
     const path = request.method === 'POST' ? (request.url?.split('?', 1)[0] ?? '/') : '/';
-    if (isSwept && path === '/sweep') {
-      return answerSweep(() => runSweeps(sweeps, config, clock, log, stop).then(withDeprecatedFields), log);
+    if (hasSweeps && path === '/sweep') {
+      return handleSweepRequest(
+        () => runSweeps(sweeps, config, clock, log, stop).then(withDeprecatedFields),
+        log,
+      );
     }
-    const chosen = endpoints.get(path) ?? endpoint;
-    return room.during(() => answerBody({ room, log }, chosen, request));
+    const pathEndpoint = endpoints.get(path) ?? endpoint;
+    return byteBudget.during(() => handleBodyRequest({ room: byteBudget, log }, pathEndpoint, request));
   };
   return listenerFor(async (request) => {
-    const answered = hasBegun() ? STOPPING : await answer(request);
+    const response = hasBegun() ? STOPPING_RESPONSE : await routeRequest(request);
     // The process may get no CPU after it responds.
     await ports.wakes?.settled();
-    return answered;
+    return response;
   }, log);
 }
 
@@ -97,13 +109,13 @@ async function otherEndpoints(
 ): Promise<ReadonlyMap<string, Endpoint>> {
   const endpoints = new Map<string, Endpoint>();
   if (wake !== undefined) {
-    const { answerWake } = await import('./wake-endpoint.ts');
-    const wakeOne = (stream: WakeStream): ReturnType<StreamWake> =>
-      withinLimit(config, clock, log, (context) => wake(stream, context), stop);
-    endpoints.set('/wake', (request) => answerWake(request, config.consumer, wakeOne, log));
+    const { handleWakeRequest: answerWake } = await import('./wake-endpoint.ts');
+    const wakeStream = (stream: WakeStream): ReturnType<StreamWake> =>
+      withHandlerTimeout(config, clock, log, (context) => wake(stream, context), stop);
+    endpoints.set('/wake', (request) => answerWake(request, config.consumer, wakeStream, log));
   }
   if (outbox !== undefined) {
-    const { answerCreated } = await import('./outbox-endpoint.ts');
+    const { handleRowCreated: answerCreated } = await import('./outbox-endpoint.ts');
     endpoints.set('/outbox', (request) => answerCreated(request, outbox.created, log));
   }
   return endpoints;

@@ -19,9 +19,9 @@ import { describeError } from 'pubsub-guarantees/internal/error-text';
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Long enough for a publish, the slowest step of a delivery. */
-const FINISH_MS = 6_000;
+const GRACE_PERIOD_MS = 6_000;
 /** Starts when FINISH_MS ends, so that a process that got no CPU until then still has the full time. */
-const RELEASE_MS = 2_000;
+const RELEASE_TIMEOUT_MS = 2_000;
 
 export type Stopping = Readonly<{
   /** Aborted when the grace period ends. */
@@ -37,45 +37,45 @@ export type Stopping = Readonly<{
 /** Installs the shutdown handlers for the whole process. */
 export function stopOnSignal(log: Log): Stopping {
   const stop = new AbortController();
-  const busy = new Set<object>();
-  const works: (() => Promise<void>)[] = [];
+  const activeWork = new Set<object>();
+  const cleanups: (() => Promise<void>)[] = [];
   const servers = new Set<Server>();
   let hasBegun = false;
   let exitCode = 0;
 
-  const endWhenIdle = (): void => {
-    if (hasBegun && busy.size === 0) process.exit(exitCode);
+  const exitWhenIdle = (): void => {
+    if (hasBegun && activeWork.size === 0) process.exit(exitCode);
   };
-  const done = (what: object): void => {
-    busy.delete(what);
-    endWhenIdle();
+  const markDone = (item: object): void => {
+    activeWork.delete(item);
+    exitWhenIdle();
   };
-  const finished = async (work: () => Promise<void>): Promise<void> => {
-    busy.add(work);
+  const runCleanup = async (work: () => Promise<void>): Promise<void> => {
+    activeWork.add(work);
     try {
       await work();
     } catch (error) {
       log.warn('A shutdown step failed.', { error: describeError(error) });
     } finally {
-      done(work);
+      markDone(work);
     }
   };
-  const begin = (): void => {
+  const beginShutdown = (): void => {
     if (hasBegun) return;
     hasBegun = true;
     for (const server of servers) server.close().closeIdleConnections();
     setTimeout(() => {
       stop.abort();
-      for (const work of works) void finished(work);
+      for (const work of cleanups) void runCleanup(work);
       setTimeout(() => {
-        log.error('The process did not stop in time.', { event: 'stopped_late', inFlight: busy.size });
+        log.error('The process did not stop in time.', { event: 'stopped_late', inFlight: activeWork.size });
         process.exit(1);
-      }, RELEASE_MS);
-    }, FINISH_MS);
-    endWhenIdle();
+      }, RELEASE_TIMEOUT_MS);
+    }, GRACE_PERIOD_MS);
+    exitWhenIdle();
   };
 
-  for (const signal of SIGNALS) process.on(signal, begin);
+  for (const signal of SIGNALS) process.on(signal, beginShutdown);
   process.on('unhandledRejection', (error) => {
     log.error('Stopping after an unhandled rejection.', {
       event: 'unhandled_rejection',
@@ -85,31 +85,35 @@ export function stopOnSignal(log: Log): Stopping {
         : { error: inspect(error, { depth: -1 }) }),
     });
     exitCode = 1;
-    begin();
+    beginShutdown();
   });
   process.on('newListener', (name: string, listener: () => void) => {
     // Node adds the listener after this event.
     if ([...SIGNALS, 'unhandledRejection'].includes(name)) queueMicrotask(() => process.off(name, listener));
   });
   subscribe('http.server.request.start', (event) => {
-    const started = event as Readonly<{ request: IncomingMessage; response: ServerResponse; server: Server }>;
-    servers.add(started.server);
-    busy.add(started.response);
-    started.response.once('close', () => done(started.response));
-    if (hasBegun) started.response.setHeader('Connection', 'close');
+    const requestEvent = event as Readonly<{
+      request: IncomingMessage;
+      response: ServerResponse;
+      server: Server;
+    }>;
+    servers.add(requestEvent.server);
+    activeWork.add(requestEvent.response);
+    requestEvent.response.once('close', () => markDone(requestEvent.response));
+    if (hasBegun) requestEvent.response.setHeader('Connection', 'close');
   });
 
   return {
     stop: stop.signal,
     hasBegun: () => hasBegun,
-    whenStopped: (work) => void works.push(work),
+    whenStopped: (work) => void cleanups.push(work),
     counted: (handler) => async (message, context) => {
       const run = {};
-      busy.add(run);
+      activeWork.add(run);
       try {
         return await handler(message, context);
       } finally {
-        done(run);
+        markDone(run);
       }
     },
   };

@@ -26,7 +26,7 @@ export async function runSweeps(
 ): Promise<Readonly<Record<string, object>>> {
   const sweep = async (context: SweepContext): Promise<Readonly<Record<string, object>>> => {
     const entries = Object.entries(sweeps);
-    const results = await Promise.allSettled(entries.map(async ([, each]) => each(context)));
+    const results = await Promise.allSettled(entries.map(async ([, runSweep]) => runSweep(context)));
     const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
     if (failures.length > 0) throw failures[0];
     return Object.fromEntries(
@@ -35,7 +35,7 @@ export async function runSweeps(
       ),
     );
   };
-  return withinLimit(config, clock, log, sweep, stop);
+  return withHandlerTimeout(config, clock, log, sweep, stop);
 }
 
 /** For each sweep: the deprecated fields of the `/sweep` response, and the current field that each one repeats. */
@@ -51,8 +51,8 @@ export function withDeprecatedFields(
 ): Readonly<Record<string, object>> {
   return Object.fromEntries(
     Object.entries(results).map(([sweep, result]) => {
-      const aliases = Object.entries(DEPRECATED_FIELDS[sweep] ?? {}).map(([old, current]) => [
-        old,
+      const aliases = Object.entries(DEPRECATED_FIELDS[sweep] ?? {}).map(([deprecatedField, current]) => [
+        deprecatedField,
         Reflect.get(result, current),
       ]);
       return [sweep, { ...result, ...Object.fromEntries(aliases) }];
@@ -61,7 +61,7 @@ export function withDeprecatedFields(
 }
 
 /** Runs background work with a signal that is aborted after the handler timeout, or by `stop`. */
-export async function withinLimit<Result>(
+export async function withHandlerTimeout<Result>(
   config: Pick<Config, 'consumer' | 'timeout'>,
   clock: Clock,
   log: Log,
@@ -69,12 +69,12 @@ export async function withinLimit<Result>(
   stop?: AbortSignal,
 ): Promise<Result> {
   const limitMs = toMilliseconds(config.timeout);
-  const over = new AbortController();
-  const cancel = clock.after(limitMs, () => over.abort());
+  const timeoutController = new AbortController();
+  const cancel = clock.after(limitMs, () => timeoutController.abort());
   const context = contextFor(clock, {
     consumer: config.consumer,
     deadline: clock.monotonic() + limitMs,
-    signal: stop === undefined ? over.signal : AbortSignal.any([over.signal, stop]),
+    signal: stop === undefined ? timeoutController.signal : AbortSignal.any([timeoutController.signal, stop]),
     log,
   });
   try {

@@ -12,17 +12,17 @@ import { bad } from 'pubsub-guarantees/internal/environment';
 import type { Ports } from './clients.ts';
 import type { Config } from './config.ts';
 
-type Asked = Pick<Ports, 'log' | 'subscriptionWindows' | 'evictionPolicy'>;
+type CheckPorts = Pick<Ports, 'log' | 'subscriptionWindows' | 'evictionPolicy'>;
 
 /** The limit on reads, because they never succeed without permission. */
-const TRIES = 3;
+const MAX_READ_ATTEMPTS = 3;
 
-export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
-  let triesLeft = config.checkWindows === 'off' ? 0 : TRIES;
-  let isAsking = false;
+export function checkWindowsAtStart(config: Config, ports: CheckPorts): Middleware {
+  let attemptsLeft = config.checkWindows === 'off' ? 0 : MAX_READ_ATTEMPTS;
+  let isReading = false;
   let isWarm = false;
 
-  const quietly = (work: () => Promise<void>): void =>
+  const runInBackground = (work: () => Promise<void>): void =>
     void work().catch((error: unknown) =>
       ports.log.warn('Could not check for conflicting timeouts.', { error: describeError(error) }),
     );
@@ -31,29 +31,30 @@ export function checkWindowsAtStart(config: Config, ports: Asked): Middleware {
       ports.log.warn(text, { event: 'windows_do_not_fit', code });
     }
   };
-  const ask = async (subscription: string): Promise<void> => {
-    triesLeft -= 1;
-    isAsking = true;
+  const checkSubscription = async (subscription: string): Promise<void> => {
+    attemptsLeft -= 1;
+    isReading = true;
     try {
       const settings = await ports.subscriptionWindows(subscription);
-      if (settings !== undefined) triesLeft = 0;
+      if (settings !== undefined) attemptsLeft = 0;
       // After the last attempt, check the other settings even if the subscription is unknown.
-      if (triesLeft === 0) warn(windowsOf(config, settings));
-      isAsking = false;
+      if (attemptsLeft === 0) warn(windowsOf(config, settings));
+      isReading = false;
     } catch (error) {
-      triesLeft = 0;
+      attemptsLeft = 0;
       throw error;
     }
   };
 
   if (config.checkWindows !== 'off') {
-    quietly(async () => {
+    runInBackground(async () => {
       const evictionPolicy = await ports.evictionPolicy;
       if (evictionPolicy !== undefined) warn({ evictionPolicy });
     });
   }
   return (next) => async (message, context) => {
-    if (isWarm && !isAsking && triesLeft > 0) quietly(() => ask(config.source ?? context.source));
+    if (isWarm && !isReading && attemptsLeft > 0)
+      runInBackground(() => checkSubscription(config.source ?? context.source));
     try {
       return await next(message, context);
     } finally {
@@ -71,9 +72,10 @@ export async function enforceWindows(
   ports: Pick<Ports, 'subscriptionWindows'>,
 ): Promise<void> {
   if (config.checkWindows !== 'enforce') return;
-  const read = config.source === undefined ? undefined : await ports.subscriptionWindows(config.source);
+  const subscriptionSettings =
+    config.source === undefined ? undefined : await ports.subscriptionWindows(config.source);
   // A warning may assume Pub/Sub's default retention, but a startup failure must not.
-  const problems = checkTimeouts(windowsOf(config, { messageRetentionMs: 0, ...read }));
+  const problems = checkTimeouts(windowsOf(config, { messageRetentionMs: 0, ...subscriptionSettings }));
   if (problems.length === 0) return;
   const texts = problems.map(({ code, text }) => `${code}: ${text}`);
   throw bad('CHECK_WINDOWS', 'enforce', `no conflicting timeouts or retention periods. ${texts.join(' ')}`);

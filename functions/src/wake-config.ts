@@ -39,19 +39,20 @@ export function wakeConfig(
     }
     return undefined;
   }
-  const account = 'the email address of an account that may call this function (needed with WAKE_QUEUE)';
+  const expectedAccount =
+    'the email address of an account that may call this function (needed with WAKE_QUEUE)';
   return {
     queue: taskQueue(environment, project, 'WAKE_QUEUE'),
-    url: ownUrl(environment),
+    url: readWakeUrl(environment),
     serviceAccount: email(
       'WAKE_SERVICE_ACCOUNT',
-      required(environment, 'WAKE_SERVICE_ACCOUNT', account),
-      account,
+      required(environment, 'WAKE_SERVICE_ACCOUNT', expectedAccount),
+      expectedAccount,
     ),
   };
 }
 
-function ownUrl(environment: Environment): string {
+function readWakeUrl(environment: Environment): string {
   const accepted = 'the https URL of this function, without a path (needed with WAKE_QUEUE)';
   const value = calledUrl(environment, 'WAKE_URL', required(environment, 'WAKE_URL', accepted));
   const { pathname, search, hash } = new URL(value);

@@ -13,45 +13,51 @@ import { taskHeaders } from 'pubsub-guarantees/tasks';
 /** Fits the longest source and key in JSON, where an escaped byte takes up to six. */
 const MAX_BYTES = 16_384;
 /** After this many failed calls of one task, the stream is left to the sweep. */
-const MAX_CALLS = 5;
+const MAX_ATTEMPTS = 5;
 
 /**
  * Returns 200, 400 for an invalid body, 404 for an unknown stream, or 409 if the wake-up failed. A 503 would make Cloud
  * Tasks slow the wake-ups of all streams.
  */
-export async function answerWake(
+export async function handleWakeRequest(
   request: Pick<HttpRequest, 'headers' | 'rawBody'>,
   consumer: string,
   wake: (stream: WakeStream) => Promise<Woken>,
   log: Log,
 ): Promise<HttpResponse> {
-  const refused = (status: number, error: string): HttpResponse => {
+  const failureResponse = (status: number, error: string): HttpResponse => {
     const { retryCount = 0 } = taskHeaders(request.headers);
-    const isOver = retryCount + 1 >= MAX_CALLS;
-    log.error('A wake-up failed.', { event: 'wake_refused', status, error, retryCount, isOver });
-    return { status: isOver ? 200 : status, body: JSON.stringify({ error }) };
+    const isLastAttempt = retryCount + 1 >= MAX_ATTEMPTS;
+    log.error('A wake-up failed.', {
+      event: 'wake_refused',
+      status,
+      error,
+      retryCount,
+      isOver: isLastAttempt,
+    });
+    return { status: isLastAttempt ? 200 : status, body: JSON.stringify({ error }) };
   };
   try {
     if (request.rawBody.length > MAX_BYTES) {
-      return refused(400, `A wake-up body must be at most ${MAX_BYTES} bytes.`);
+      return failureResponse(400, `A wake-up body must be at most ${MAX_BYTES} bytes.`);
     }
-    const call = readWake(request.rawBody);
-    if (call.consumer !== consumer) {
-      return refused(
+    const wakeRequest = readWake(request.rawBody);
+    if (wakeRequest.consumer !== consumer) {
+      return failureResponse(
         400,
-        `The wake-up is for the consumer ${JSON.stringify(call.consumer)}, but this is "${consumer}".`,
+        `The wake-up is for the consumer ${JSON.stringify(wakeRequest.consumer)}, but this is "${consumer}".`,
       );
     }
-    const woken = await wake(call);
-    if (woken.kind === 'unknown') {
-      return refused(
+    const wakeResult = await wake(wakeRequest);
+    if (wakeResult.kind === 'unknown') {
+      return failureResponse(
         404,
-        `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(call.key)}.`,
+        `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(wakeRequest.key)}.`,
       );
     }
-    return { status: 200, body: JSON.stringify(woken) };
+    return { status: 200, body: JSON.stringify(wakeResult) };
   } catch (error) {
     const text = describeError(error);
-    return refused(error instanceof PermanentError ? 400 : 409, text);
+    return failureResponse(error instanceof PermanentError ? 400 : 409, text);
   }
 }

@@ -7,7 +7,7 @@
  */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildArtifacts, type Packaged } from '../../emulator/src/commands/package/artifacts.ts';
+import { buildArtifacts, type PackagedDeployable } from '../../emulator/src/commands/package/artifacts.ts';
 import type { Files } from '../../emulator/src/commands/package/files.ts';
 import { writeFiles } from '../../emulator/src/commands/package/output-folder.ts';
 import { bundle } from './bundle.ts';
@@ -15,7 +15,7 @@ import { type Deployable, DEPLOYABLES, DESK } from './deployables.ts';
 import { type Lock, lockedVersion, prunedLock } from './pruned-lock.ts';
 import { readJson, readWorkspaces, type Workspace } from './workspaces.ts';
 
-export type { Packaged };
+export type { PackagedDeployable };
 
 /** The files of every deployable as text, by deployable and path. emulator/src/assets.ts loads this function by path. */
 export async function buildDeployables(root: string, chosen: readonly string[]): Promise<object> {
@@ -89,7 +89,7 @@ await import('./main.js');
 `;
 
 /** Writes `NAME/`, `NAME.zip` and `NAME.cdx.json` into `out`. */
-export async function writePackage(files: Files, name: string, out: string): Promise<Packaged> {
+export async function writePackage(files: Files, name: string, out: string): Promise<PackagedDeployable> {
   const artifacts = buildArtifacts(files, name, out);
   await rm(artifacts.packaged.folder, { recursive: true, force: true });
   writeFiles(out, artifacts.files);

@@ -8,13 +8,13 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { DEPLOYABLES } from './deployables.ts';
 import { push, type Servers, startServers } from './local-servers.ts';
-import { deployedFiles, type Packaged, writePackage } from './package.ts';
+import { deployedFiles, type PackagedDeployable, writePackage } from './package.ts';
 import { started } from './started.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 let out: string;
 let servers: Servers;
-const packed = new Map<string, Packaged>();
+const packed = new Map<string, PackagedDeployable>();
 
 before(async () => {
   servers = await startServers();

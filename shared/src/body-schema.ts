@@ -5,8 +5,8 @@
  * Invalid data can never succeed, so it is dead-lettered. Only the handler gets the parsed value. Middleware sees
  * bytes.
  */
-import { type Issue, pathOf, validateIntegers, type Verdict } from './core/body-integers.ts';
-import { PermanentError, refused, textOf } from './core/errors.ts';
+import { type Issue, pathOf, validateIntegers, type ValidationResult } from './core/body-integers.ts';
+import { PermanentError, optionError, textOf } from './core/errors.ts';
 import type { Context, Handler } from './core/handler.ts';
 import { decodeJson } from './input/json.ts';
 import { warnOfChange } from './core/lenient-json.ts';
@@ -20,7 +20,7 @@ export type BodySchema<Body> = Readonly<{
   '~standard': Readonly<{
     version: 1;
     vendor: string;
-    validate(value: unknown): Verdict<Body> | Promise<Verdict<Body>>;
+    validate(value: unknown): ValidationResult<Body> | Promise<ValidationResult<Body>>;
     types?: Readonly<{ input: unknown; output: Body }> | undefined;
   }>;
 }>;
@@ -32,7 +32,7 @@ export type TypedMessage<Body> = Message & Readonly<{ body: Body }>;
 export type TypedHandler<Body> = (message: TypedMessage<Body>, context: Context) => Promise<Outcome>;
 
 /** How many validation issues an error lists. A dead letter's error text is limited to 1,024 bytes. */
-const NAMED_ISSUES = 5;
+const MAX_LISTED_ISSUES = 5;
 
 /**
  * Converts a typed handler to a plain handler. Data that is not UTF-8 JSON, or that fails the schema, is
@@ -45,7 +45,7 @@ export function withBody<Body>(schema: BodySchema<Body>, handler: TypedHandler<B
     const body = await validateBody(schema, message.data, (issues) => {
       const advice = 'Declare the field with a type that accepts a bigint';
       warnOfChange(
-        `the schema rejected a bigint (${listed(issues)}), so it was rounded. ${advice}`,
+        `the schema rejected a bigint (${formatIssues(issues)}), so it was rounded. ${advice}`,
         context.log,
       );
     });
@@ -62,18 +62,18 @@ export async function validateBody<Body>(
   data: Uint8Array,
   onRounded?: (issues: readonly Issue[]) => void,
 ): Promise<Body> {
-  const verdict = await validateIntegers(
+  const result = await validateIntegers(
     (value) => schema['~standard'].validate(value),
     parseBody(data),
     onRounded,
   );
-  if (verdict.issues === undefined) return verdict.value;
-  throw invalid(listed(verdict.issues));
+  if (result.issues === undefined) return result.value;
+  throw invalidDataError(formatIssues(result.issues));
 }
 
 export const standardSchema: Check = (path, value) => {
   if (typeof propertyOf(propertyOf(value, '~standard'), 'validate') === 'function') return;
-  throw refused(path, value, 'a Standard Schema, for example from zod, valibot or arktype');
+  throw optionError(path, value, 'a Standard Schema, for example from zod, valibot or arktype');
 };
 
 /** Throws PermanentError `INVALID_DATA` unless the data is JSON in UTF-8. */
@@ -81,16 +81,17 @@ export function parseBody(data: Uint8Array): unknown {
   try {
     return decodeJson(data, 'it', BigInt);
   } catch (error) {
-    throw invalid(`${textOf(error).replace(/\.$/, '')}. Expected: JSON in UTF-8.`, error);
+    throw invalidDataError(`${textOf(error).replace(/\.$/, '')}. Expected: JSON in UTF-8.`, error);
   }
 }
 
-const listed = (issues: readonly Issue[]): string => issues.slice(0, NAMED_ISSUES).map(shown).join('; ');
+const formatIssues = (issues: readonly Issue[]): string =>
+  issues.slice(0, MAX_LISTED_ISSUES).map(formatIssue).join('; ');
 
-function shown(issue: Issue): string {
+function formatIssue(issue: Issue): string {
   const keys = pathOf(issue);
   return keys.length === 0 ? issue.message : `${keys.join('.')}: ${issue.message}`;
 }
 
-const invalid = (what: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_DATA', `The message data is invalid: ${what}`, { cause });
+const invalidDataError = (detail: string, cause?: unknown): PermanentError =>
+  new PermanentError('INVALID_DATA', `The message data is invalid: ${detail}`, { cause });

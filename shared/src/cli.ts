@@ -1,7 +1,7 @@
 /** The `pubsub-guarantees` program. Errors go to standard error. */
 import { loadCommands } from './cli/commands.ts';
 import { type Invocation, parseCommandLine } from './cli/parser.ts';
-import { CommandError, CommandLineError, outputOf, shown } from './cli/usage.ts';
+import { CommandError, CommandLineError, outputOf, escapeForTerminal } from './cli/usage.ts';
 import { codeOf, textOf } from './core/errors.ts';
 
 async function run({ command, request, json }: Invocation): Promise<void> {
@@ -19,18 +19,18 @@ function exitAfterOutput(code: number): void {
 }
 
 try {
-  const given = process.argv.slice(2);
+  const rawArgs = process.argv.slice(2);
   // Unlike the other groups, `desk` prints its help if no command follows.
-  const args = given.length === 1 && given[0] === 'desk' ? ['desk', '--help'] : given;
+  const args = rawArgs.length === 1 && rawArgs[0] === 'desk' ? ['desk', '--help'] : rawArgs;
   const parsed = parseCommandLine(await loadCommands(args), args, process.env);
   if (typeof parsed === 'string') console.log(parsed);
   else await run(parsed);
 } catch (error) {
   if (error instanceof CommandError) {
-    console.error(`error: ${error.message.split(/\r?\n/).map(shown).join('\n')}`);
+    console.error(`error: ${error.message.split(/\r?\n/).map(escapeForTerminal).join('\n')}`);
     process.exit(1);
   }
-  const text = shown(textOf(error).split('\n')[0] ?? '');
+  const text = escapeForTerminal(textOf(error).split('\n')[0] ?? '');
   const isUsage = error instanceof CommandLineError;
   console.error(`error: ${text}${isUsage ? '' : ` (${codeOf(error)})`}`);
   process.exit(isUsage ? 2 : 1);

@@ -1,7 +1,7 @@
 /** The public entry to the stages of a consumer. stages.ts has their order. */
 import { type BodySchema, standardSchema, type TypedHandler, withBody } from './body-schema.ts';
 import { checkAttributes } from './attributes/check.ts';
-import { refusedAs } from './core/errors.ts';
+import { describedOptionError } from './core/errors.ts';
 import type { Handler, Middleware } from './core/handler.ts';
 import {
   callable,
@@ -92,34 +92,34 @@ export function guarded<Body>(
   handler: Handler | Readonly<{ schema: BodySchema<Body>; handle: TypedHandler<Body> }>,
   options: GuardedOptions,
 ): GuardedHandler {
-  checkOptions<GuardedOptions>(options, SHAPE);
+  checkOptions<GuardedOptions>(options, OPTIONS_SHAPE);
   checkCombination(options);
   const { attributes = checkAttributes({ applied: ['later', 'inOrder'] }) } = options;
-  const { outer, inner } = assembleStages({ ...options, attributes, handler: plain(handler) });
+  const { outer, inner } = assembleStages({ ...options, attributes, handler: toPlainHandler(handler) });
   return Object.assign(outer, { inner });
 }
 
 function checkCombination(options: GuardedOptions): void {
   const { select, retryLater, later, debounce, inOrder, latest, returnSubscription } = options;
-  const gap = 'only one of the two options, because a dropped message would leave a gap in its stream';
-  if (debounce && inOrder) throw refusedAs('debounce', 'set together with inOrder', gap);
-  if (latest && inOrder) throw refusedAs('latest', 'set together with inOrder', gap);
+  const gapAdvice = 'only one of the two options, because a dropped message would leave a gap in its stream';
+  if (debounce && inOrder) throw describedOptionError('debounce', 'set together with inOrder', gapAdvice);
+  if (latest && inOrder) throw describedOptionError('latest', 'set together with inOrder', gapAdvice);
   if (debounce && later)
-    throw refusedAs('debounce', 'set together with later', 'only one of the two options');
+    throw describedOptionError('debounce', 'set together with later', 'only one of the two options');
   if (returnSubscription === undefined && (debounce ?? (select && (later ?? retryLater)))) {
     const accepted = 'the subscription of a private return topic, so that a message is not delayed twice';
-    throw refusedAs('returnSubscription', 'missing', accepted);
+    throw describedOptionError('returnSubscription', 'missing', accepted);
   }
 }
 
-const SHAPE: Shape<Required<GuardedOptions>> = {
+const OPTIONS_SHAPE: Shape<Required<GuardedOptions>> = {
   publisher: required(aPublisher),
   deadLetterTopic: required(text),
   ...(Object.fromEntries(STAGE_OPTIONS.map((option) => [option, callable])) as Record<StageOption, Check>),
   returnSubscription: text,
 };
 
-function plain<Body>(
+function toPlainHandler<Body>(
   handler: Handler | Readonly<{ schema: BodySchema<Body>; handle: TypedHandler<Body> }>,
 ): Handler {
   if (typeof handler === 'function') return handler;

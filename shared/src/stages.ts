@@ -12,7 +12,7 @@ import type { Handler, Middleware } from './core/handler.ts';
 import type { Message } from './core/message.ts';
 import { ack } from './core/outcome.ts';
 import { isResentAs, withoutArrivalRequest } from './core/resent.ts';
-import { inheriting, type StartCheck, traitsOf, withTraits } from './core/traits.ts';
+import { inheritTraits, type StartCheck, traitsOf, withTraits } from './core/traits.ts';
 import { deadLettering, publishDeadLetters } from './dead-letter/dead-lettering.ts';
 import type { Publisher } from './publish/publisher.ts';
 import { publishing } from './publish/publishing.ts';
@@ -32,16 +32,16 @@ export const STAGE_OPTIONS = [
 
 export type StageOption = (typeof STAGE_OPTIONS)[number];
 
-type Parts = Readonly<Partial<Record<StageOption, Middleware>>> &
+type ConsumerParts = Readonly<Partial<Record<StageOption, Middleware>>> &
   Readonly<{ handler: Handler; publisher: Publisher; deadLetterTopic: string; returnSubscription?: string }>;
 
 type Stage = Readonly<{
   runs: 'onArrival' | 'onReturn' | 'always';
   /** Returns undefined if the consumer does not have the stage. */
-  build(parts: Parts): Middleware | undefined;
+  build(parts: ConsumerParts): Middleware | undefined;
 }>;
 
-const deadLetters = ({ publisher, deadLetterTopic }: Parts): Middleware =>
+const deadLetters = ({ publisher, deadLetterTopic }: ConsumerParts): Middleware =>
   deadLettering(publisher, deadLetterTopic);
 
 /** Stages that follow from the options, and have no option of their own. */
@@ -86,17 +86,17 @@ const STAGES: Readonly<Record<StageOption | DerivedStage, Stage>> = {
   expire: {
     runs: 'always',
     build: (parts) =>
-      traitsOf(parts.handler).withStartCheck ? undefined : startingAfter(expiryCheck(parts)),
+      traitsOf(parts.handler).withStartCheck ? undefined : startCheckMiddleware(expiryCheck(parts)),
   },
   publish: { runs: 'always', build: ({ publisher }) => publishing(publisher) },
 };
 
 const STAGE_LIST = Object.values(STAGES);
 /** A stream runs a held message without a delivery, through the stages from here on. */
-const FIRST_INNER = STAGE_LIST.indexOf(STAGES.once);
+const FIRST_INNER_STAGE_INDEX = STAGE_LIST.indexOf(STAGES.once);
 
 /** Returns the handler inside all of its stages, and inside only those that follow ordering. */
-export function assembleStages(parts: Parts): Readonly<{ outer: Handler; inner: Handler }> {
+export function assembleStages(parts: ConsumerParts): Readonly<{ outer: Handler; inner: Handler }> {
   const build = (stages: readonly Stage[]): Middleware[] =>
     stages.flatMap((stage) => {
       const middleware = stage.build(parts);
@@ -104,10 +104,10 @@ export function assembleStages(parts: Parts): Readonly<{ outer: Handler; inner: 
     });
   const check = expiryCheck(parts);
   const handler = (check && traitsOf(parts.handler).withStartCheck?.(check)) ?? parts.handler;
-  const inner = compose(handler, build(STAGE_LIST.slice(FIRST_INNER)));
+  const inner = compose(handler, build(STAGE_LIST.slice(FIRST_INNER_STAGE_INDEX)));
   const isUnordered = !parts.inOrder && (parts.debounce ?? parts.latest ?? traitsOf(handler).ignoresOrder);
   if (isUnordered) withTraits(inner, { withoutSequence: sequenceRemover(parts) });
-  return { outer: compose(inner, build(STAGE_LIST.slice(0, FIRST_INNER))), inner };
+  return { outer: compose(inner, build(STAGE_LIST.slice(0, FIRST_INNER_STAGE_INDEX))), inner };
 }
 
 function onRoute(runs: Stage['runs'], middleware: Middleware): Middleware {
@@ -115,7 +115,7 @@ function onRoute(runs: Stage['runs'], middleware: Middleware): Middleware {
   return (next) => {
     const stage = compose(next, [middleware]);
     const [onArrival, onReturn] = runs === 'onArrival' ? [stage, next] : [next, stage];
-    return inheriting(
+    return inheritTraits(
       (message, context) => (context.isReturn ? onReturn : onArrival)(message, context),
       stage,
     );
@@ -123,13 +123,13 @@ function onRoute(runs: Stage['runs'], middleware: Middleware): Middleware {
 }
 
 /** Sets `context.isReturn` and `context.hasExpiry`. */
-function markRoute({ returnSubscription, expire }: Parts): Middleware {
+function markRoute({ returnSubscription, expire }: ConsumerParts): Middleware {
   // A delivery may name the project by its ID or by its number.
   const shortName = (name = ''): string => name.slice(name.lastIndexOf('/') + 1);
-  const returning = returnSubscription && shortName(returnSubscription);
+  const returnName = returnSubscription && shortName(returnSubscription);
   const flags = expire && { hasExpiry: true };
   return (next) => (message, context) => {
-    const isReturn = shortName(message.subscription) === returning;
+    const isReturn = shortName(message.subscription) === returnName;
     if (isReturn && isResentAs(message, 'arrival'))
       return next(withoutArrivalRequest(message), { ...context, ...flags });
     return next(
@@ -140,9 +140,9 @@ function markRoute({ returnSubscription, expire }: Parts): Middleware {
 }
 
 /** The sequence attributes stay if a selector reads them, because it runs again when the message returns. */
-function sequenceRemover(parts: Parts): (message: Message) => Message {
+function sequenceRemover(parts: ConsumerParts): (message: Message) => Message {
   const selectors = STAGE_OPTIONS.flatMap((option) => traitsOf(parts[option] ?? {}).selectors ?? []);
-  const valueOf = (read: (message: Message) => string, message: Message): string | undefined => {
+  const tryRead = (read: (message: Message) => string, message: Message): string | undefined => {
     try {
       return read(message);
     } catch {
@@ -152,8 +152,8 @@ function sequenceRemover(parts: Parts): (message: Message) => Message {
   return (message) => {
     if (message.attributes[ATTRIBUTE.sequence] === undefined) return message;
     const attributes = without(message.attributes, [...SEQUENCE_ATTRIBUTES, ATTRIBUTE.fencingToken]);
-    const removed = { ...message, attributes };
-    return selectors.every((read) => valueOf(read, removed) === valueOf(read, message)) ? removed : message;
+    const stripped = { ...message, attributes };
+    return selectors.every((read) => tryRead(read, stripped) === tryRead(read, message)) ? stripped : message;
   };
 }
 
@@ -161,12 +161,12 @@ function sequenceRemover(parts: Parts): (message: Message) => Message {
  * Runs `expire` apart from the handler, so that the inbox can call it inside its claim. In a stream, an expired message
  * is done once its dead letter is confirmed, so it never blocks.
  */
-function expiryCheck(parts: Parts): StartCheck | undefined {
+function expiryCheck(parts: ConsumerParts): StartCheck | undefined {
   const { expire, inOrder } = parts;
   if (expire === undefined) return undefined;
-  const judge = compose(async () => ack(), inOrder ? [deadLetters(parts), expire] : [expire]);
+  const runExpiry = compose(async () => ack(), inOrder ? [deadLetters(parts), expire] : [expire]);
   return async (message, context) => {
-    const outcome = await judge(message, context);
+    const outcome = await runExpiry(message, context);
     if (outcome.kind === 'ack' && outcome.reason === 'handled') return undefined;
     if (outcome.kind !== 'deadLetter' || outcome.published !== true) return outcome;
     context.log.warn('dead-lettered', {
@@ -178,5 +178,5 @@ function expiryCheck(parts: Parts): StartCheck | undefined {
   };
 }
 
-const startingAfter = (check: StartCheck | undefined): Middleware | undefined =>
+const startCheckMiddleware = (check: StartCheck | undefined): Middleware | undefined =>
   check && ((next) => async (message, context) => (await check(message, context)) ?? next(message, context));

@@ -19,7 +19,7 @@ import { deadLetter } from '#shared/core/outcome.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import { CONSUMER, made, patchOf } from '#shared/fixtures/stream-samples.ts';
 
 const messageOf = (number: number): Message => ({
@@ -97,7 +97,7 @@ suite('the streams command on the local stack', () => {
     await assert.rejects(streams.skip(ref, 1), { code: 'NUMBER_HELD' });
 
     const blocked = { code: 'BAD', text: 'again', atMs: Date.now() };
-    const { version, state: before = freshStream(1) } = await store.read(ref);
+    const { version, state: before = newStreamState(1) } = await store.read(ref);
     const patch = patchOf({ blocked, readyAt: null });
     await store.commit(ref, { version, state: before }, { patch });
     const to = ['--dead-letter-topic', 'dead-letters', '--json'];

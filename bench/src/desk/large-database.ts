@@ -3,16 +3,16 @@
  * library's encoders. Loading a snapshot avoids the client's validation and the network for each document.
  */
 import { type DocumentData, FieldPath, FieldValue, Timestamp } from '@google-cloud/firestore';
-import { deadLetterWrites, groupOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
+import { deadLetterWrites, groupIdOf } from '../../../shared/src/desk/dead-letters/dead-letter.ts';
 import { fieldsOf as recordFields } from '../../../shared/src/desk/firestore-records.ts';
 import { hashOf } from '../../../shared/src/core/hash.ts';
 import { newStreamFields } from '../../../shared/src/order/firestore/documents.ts';
 import { shardOf } from '../../../shared/src/order/firestore/lists.ts';
-import { freshStream } from '../../../shared/src/order/stream-state.ts';
+import { newStreamState } from '../../../shared/src/order/stream-state.ts';
 import { entryId } from '../../../shared/src/schedules/entry.ts';
 import { fieldsOf as entryFields } from '../../../shared/src/schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../../../shared/src/schedules/ledger.ts';
-import { SHARDS } from '../../../shared/src/core/shards.ts';
+import { DEFAULT_SHARDS } from '../../../shared/src/core/shards.ts';
 import { encodeMessage } from '../../../shared/src/core/stored-message.ts';
 
 const SDK = { FieldPath, FieldValue, Timestamp };
@@ -30,7 +30,7 @@ const causeOf = (index: number) => ({
   error: 'it failed',
 });
 
-export const A_GROUP = groupOf(causeOf(7));
+export const A_GROUP = groupIdOf(causeOf(7));
 
 const refOf = (consumer: string, index: number) => ({
   consumer,
@@ -43,7 +43,7 @@ function deadLetter(index: number, id: string): DocumentData {
   const seen = { firstSeenMs: NOW + index, lastSeenMs: NOW + index, attempts: 1, copies: [] };
   const content = { key: `key-${index}`, dataBytes: MESSAGE.data.length, parts: [], edits: [] };
   const [write] = deadLetterWrites(
-    { id, state: 'open', ...cause, group: groupOf(cause), ...seen, ...content },
+    { id, state: 'open', ...cause, group: groupIdOf(cause), ...seen, ...content },
     'absent',
     NOW,
   );
@@ -58,9 +58,9 @@ function stream(index: number, id: string): DocumentData {
   return newStreamFields(
     SDK,
     refOf('fifo', index),
-    freshStream(1),
+    newStreamState(1),
     { commit: id, ...obstacles[index % 10] },
-    shardOf(id, SHARDS),
+    shardOf(id, DEFAULT_SHARDS),
   );
 }
 
@@ -83,7 +83,7 @@ function schedule(index: number, id: string): DocumentData {
     delayed,
     atMs: NOW,
   };
-  return entryFields(SDK, id, { ...entry, state: 'scheduled' }, LEDGER_TIMES, SHARDS);
+  return entryFields(SDK, id, { ...entry, state: 'scheduled' }, LEDGER_TIMES, DEFAULT_SHARDS);
 }
 
 const KINDS = [

@@ -8,24 +8,24 @@ import { HTTPException } from 'hono/http-exception';
 import type { JWTVerifyGetKey } from 'jose';
 import type { Clock } from 'pubsub-guarantees/internal';
 import type { Actor, Desk } from 'pubsub-guarantees/desk';
-import { countAttention } from 'pubsub-guarantees/internal/attention';
+import { readMenuCounts } from 'pubsub-guarantees/internal/attention';
 import { operatorApp } from '../operator/app.ts';
 import { menuCounts } from '../operator/menu-counts.ts';
-import { site } from '../site.ts';
+import { createBaseApp } from '../site.ts';
 import type { Config } from './config.ts';
 import { identify } from './identity.ts';
 
 /** Leaves room for a 10 MB message in base64. */
 const MAX_BODY_BYTES = 16 * 1_048_576;
 /** Per person and instance. It stops a looping script. A bulk plan counts as one change. */
-const CHANGES_A_MINUTE = 30;
+const MAX_CHANGES_PER_MINUTE = 30;
 const COUNTS_MAX_AGE_MS = 30_000;
 /** Google routes these names itself, so no other site can point one at this service. */
 const PLATFORM_HOST = /\.(run\.app|appspot\.com)$/;
 
 export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): Hono {
   const app = new Hono();
-  const countChange = changeLimit(desk.clock);
+  const countChange = createChangeLimiter(desk.clock);
   const actorOf = (request: Request): Promise<Actor> => identify(request, config, keys);
   app.get('/health', (context) => context.json({ status: 'ok' }));
   app.use(async ({ req: { raw: request } }, next) => {
@@ -35,7 +35,7 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
     }
     const actor = await actorOf(request);
     if (request.method !== 'GET' && request.method !== 'HEAD') {
-      if (!isOwn(request))
+      if (!isSameOrigin(request))
         throw new HTTPException(403, {
           message: 'Desk rejected the request because it may come from another site.',
         });
@@ -45,14 +45,14 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
   });
   app.use(bodyLimit({ maxSize: MAX_BODY_BYTES }));
   app.on('GET', ['/', '/desk', '/desk/'], (context) => context.redirect('/desk/overview'));
-  const place = `${config.description.project}${config.mode === 'view' ? ', read-only' : ''}`;
-  const frame = ({ name, role }: Actor) => ({ brand: `${place} · ${name} (${role})` });
-  const counts = menuCounts(() => countAttention(desk), COUNTS_MAX_AGE_MS);
+  const deploymentLabel = `${config.description.project}${config.mode === 'view' ? ', read-only' : ''}`;
+  const frame = ({ name, role }: Actor) => ({ brand: `${deploymentLabel} · ${name} (${role})` });
+  const counts = menuCounts(() => readMenuCounts(desk), COUNTS_MAX_AGE_MS);
   app.route(
     '/',
-    site().route('/', operatorApp({ desk: async () => desk, identify: actorOf, frame, counts })),
+    createBaseApp().route('/', operatorApp({ desk: async () => desk, identify: actorOf, frame, counts })),
   );
-  app.onError((error, context) => answerError(desk, error, context));
+  app.onError((error, context) => errorResponse(desk, error, context));
   return app;
 }
 
@@ -61,28 +61,28 @@ export function deployedApp(desk: Desk, config: Config, keys: JWTVerifyGetKey): 
  * user intended a change. Programs send neither header, so they must send JSON. Another site cannot send JSON without a
  * preflight request, which fails.
  */
-function isOwn({ headers, url }: Request): boolean {
-  const [from, origin] = [headers.get('sec-fetch-site'), headers.get('origin')];
-  if (from !== null) return from === 'same-origin';
+function isSameOrigin({ headers, url }: Request): boolean {
+  const [fetchSite, origin] = [headers.get('sec-fetch-site'), headers.get('origin')];
+  if (fetchSite !== null) return fetchSite === 'same-origin';
   if (origin !== null) return origin === `https://${new URL(url).host}`;
   return /^application\/json\s*(;[^,]*)?$/i.test(headers.get('content-type') ?? '');
 }
 
-function changeLimit(clock: Clock): (actor: Actor) => void {
-  let recent: readonly Readonly<{ name: string; at: number }>[] = [];
+function createChangeLimiter(clock: Clock): (actor: Actor) => void {
+  let recentChanges: readonly Readonly<{ name: string; at: number }>[] = [];
   return ({ name }) => {
     const at = clock.monotonic();
-    recent = recent.filter((change) => at - change.at < 60_000);
-    if (recent.filter((change) => change.name === name).length >= CHANGES_A_MINUTE) {
+    recentChanges = recentChanges.filter((change) => at - change.at < 60_000);
+    if (recentChanges.filter((change) => change.name === name).length >= MAX_CHANGES_PER_MINUTE) {
       throw new HTTPException(429, {
-        message: `The limit is ${CHANGES_A_MINUTE} changes a minute. Wait, or use a plan for bulk changes.`,
+        message: `The limit is ${MAX_CHANGES_PER_MINUTE} changes a minute. Wait, or use a plan for bulk changes.`,
       });
     }
-    recent = [...recent, { name, at }];
+    recentChanges = [...recentChanges, { name, at }];
   };
 }
 
-function answerError({ log }: Desk, error: Error, context: Context): Response {
+function errorResponse({ log }: Desk, error: Error, context: Context): Response {
   if (!(error instanceof HTTPException)) {
     log.error('A request to Desk failed.', { error: error.stack ?? error.message });
     return context.json({ code: 'INTERNAL', text: 'Desk failed. See its log for the cause.' }, 500);

@@ -16,48 +16,48 @@ export type Config = Readonly<{
 
 /** https://cloud.google.com/iap/docs/signed-headers-howto#verifying_the_jwt_payload */
 const AUDIENCE = /^\/projects\/\d+\/(locations\/[\w-]+\/services|apps|global\/backendServices)\/[\w:.-]+$/;
-const AUDIENCES =
+const AUDIENCE_FORMATS =
   '/projects/NUMBER/ and then locations/REGION/services/NAME, apps/PROJECT or global/backendServices/ID';
 const DOMAIN = /^[a-z0-9-]+(\.[a-z0-9-]+)+$/;
 
 /** Throws ConfigError. */
 export function readConfig(environment: Environment): Config {
-  const audience = required(environment, 'IAP_AUDIENCE', AUDIENCES);
-  if (!AUDIENCE.test(audience)) throw bad('IAP_AUDIENCE', audience, AUDIENCES);
+  const audience = required(environment, 'IAP_AUDIENCE', AUDIENCE_FORMATS);
+  if (!AUDIENCE.test(audience)) throw bad('IAP_AUDIENCE', audience, AUDIENCE_FORMATS);
   const port = optional(environment, 'PORT') ?? '8080';
   if (!/^\d+$/.test(port) || Number(port) > 65_535) throw bad('PORT', port, 'a port number up to 65535');
-  const hosts = listIn(environment, 'DESK_HOSTS');
-  const wrong = hosts.find((host) => !DOMAIN.test(host));
-  if (wrong !== undefined) throw bad('DESK_HOSTS', wrong, 'host names such as desk.example.com');
+  const hosts = readList(environment, 'DESK_HOSTS');
+  const invalidHost = hosts.find((host) => !DOMAIN.test(host));
+  if (invalidHost !== undefined) throw bad('DESK_HOSTS', invalidHost, 'host names such as desk.example.com');
   return {
     description: parseDescription(required(environment, 'DESK_DESCRIPTION', 'the text of guarantees.json')),
     port: Number(port),
     mode: choice(environment, 'DESK_MODE', ['view', 'operate']),
     audience,
-    roles: rolesIn(environment),
+    roles: readRoles(environment),
     hidesData: choice(environment, 'DESK_PAYLOADS', ['show', 'hide']) === 'hide',
     hosts,
   };
 }
 
-const listIn = (environment: Environment, variable: string): readonly string[] =>
+const readList = (environment: Environment, variable: string): readonly string[] =>
   optional(environment, variable)
     ?.toLowerCase()
     .split(/\s*,\s*/) ?? [];
 
-function rolesIn(environment: Environment): Config['roles'] {
+function readRoles(environment: Environment): Config['roles'] {
   const roles = new Map<string, Role>();
-  for (const entry of listIn(environment, 'DESK_ROLES')) {
-    const [, holder = '', domain = '', word] = /^((?:[^@\s:=]+@)?([^@=]+))=(\w+)$/.exec(entry) ?? [];
-    const role = ROLES.find((known) => known === word);
-    if (role === undefined || !DOMAIN.test(domain) || roles.has(holder)) {
+  for (const entry of readList(environment, 'DESK_ROLES')) {
+    const [, principal = '', domain = '', roleName] = /^((?:[^@\s:=]+@)?([^@=]+))=(\w+)$/.exec(entry) ?? [];
+    const role = ROLES.find((candidate) => candidate === roleName);
+    if (role === undefined || !DOMAIN.test(domain) || roles.has(principal)) {
       throw bad(
         'DESK_ROLES',
         entry,
         `ADDRESS=ROLE or DOMAIN=ROLE, each once, with one of ${ROLES.join(', ')}`,
       );
     }
-    roles.set(holder, role);
+    roles.set(principal, role);
   }
   return roles;
 }

@@ -28,7 +28,8 @@ export function iapKeys(url = 'https://www.gstatic.com/iap/verify/public_key-jwk
 /** Rejects with HTTPException: 401 without a valid assertion, 503 without Google's keys. */
 export async function identify(request: Request, config: Config, keys: JWTVerifyGetKey): Promise<Actor> {
   const assertion = request.headers.get('x-goog-iap-jwt-assertion');
-  if (assertion === null) throw unproven('The request did not come through Identity-Aware Proxy.');
+  if (assertion === null)
+    throw unauthenticatedError('The request did not come through Identity-Aware Proxy.');
   const { payload } = await jwtVerify(assertion, keys, {
     algorithms: ['ES256'],
     issuer: ISSUER,
@@ -38,19 +39,19 @@ export async function identify(request: Request, config: Config, keys: JWTVerify
     clockTolerance: SKEW_SECONDS,
   }).catch((error: unknown) => {
     throw error instanceof errors.JOSEError
-      ? unproven(`The Identity-Aware Proxy assertion is not valid: ${error.message}`)
+      ? unauthenticatedError(`The Identity-Aware Proxy assertion is not valid: ${error.message}`)
       : error;
   });
   const { email, hd: domain } = payload;
   if (typeof email !== 'string' || email === '')
-    throw unproven('The Identity-Aware Proxy assertion has no email address.');
+    throw unauthenticatedError('The Identity-Aware Proxy assertion has no email address.');
   const name = email.toLowerCase();
   // A personal Google account can have an address at any domain. Only `hd` proves that the domain manages the account.
-  const ofDomain = typeof domain === 'string' ? config.roles.get(domain.toLowerCase()) : undefined;
-  const granted = config.roles.get(name) ?? ofDomain ?? 'viewer';
+  const domainRole = typeof domain === 'string' ? config.roles.get(domain.toLowerCase()) : undefined;
+  const grantedRole = config.roles.get(name) ?? domainRole ?? 'viewer';
   // IAM is what makes Desk read-only. Capping the role only hides actions that IAM would reject.
-  const role = config.mode === 'view' && granted !== 'viewer' ? 'reader' : granted;
+  const role = config.mode === 'view' && grantedRole !== 'viewer' ? 'reader' : grantedRole;
   return { name, how: 'iap', role, hidesData: config.hidesData };
 }
 
-const unproven = (message: string): HTTPException => new HTTPException(401, { message });
+const unauthenticatedError = (message: string): HTTPException => new HTTPException(401, { message });

@@ -12,8 +12,8 @@ import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import type { Html } from '../html.ts';
 import { type Notice, page, pathOf } from '../page.ts';
 import { notices as createNotices } from '../notices.ts';
-import { idOf, lengthOf, utc } from '../show.ts';
-import { site } from '../site.ts';
+import { idOf, formatDuration, formatUtc } from '../show.ts';
+import { createBaseApp } from '../site.ts';
 import { collectionPage, collectionsPage } from './documents.ts';
 import { waitingPage } from './due.ts';
 import { examplesFor } from './examples.ts';
@@ -24,40 +24,40 @@ import { fieldsOf, publicationOf, publish } from './publish.ts';
 import { type Prefill, publishPage } from './publish-page.ts';
 import { dataOf, subscriptionPage, topicsPage } from './topics.ts';
 
-const PUBLISH = '/desk/publish';
-const FAULTS = '/desk/faults';
+const PUBLISH_PATH = '/desk/publish';
+const FAULTS_PATH = '/desk/faults';
 /** The addresses that a clock form may return to. */
-const BACK = /^\/desk\/[\w/-]*(?:\.md)?(?:\?[\w%=&+.*()/:~-]*)?$/;
+const RETURN_PATH_PATTERN = /^\/desk\/[\w/-]*(?:\.md)?(?:\?[\w%=&+.*()/:~-]*)?$/;
 /** The pages that show the clock's notice. On other pages, the clock bar shows the result. */
-const WITH_NOTICE = /^\/desk\/(?:publish|waiting|faults)\b/;
+const NOTICE_PAGE_PATTERN = /^\/desk\/(?:publish|waiting|faults)\b/;
 
-type Shown = Readonly<{ status?: 400 | 404 | 500; notice?: Notice }>;
+type RenderOptions = Readonly<{ status?: 400 | 404 | 500; notice?: Notice }>;
 
 export function localDesk(ports: DeskPorts): Desk {
-  const app = site();
+  const app = createBaseApp();
   const operator = localOperator(ports);
   const notices = createNotices();
-  const show = async (
+  const renderPage = async (
     context: Context,
     title: string,
     content: Html | readonly Html[],
-    shown: Shown = {},
+    renderOptions: RenderOptions = {},
   ) => {
     const url = new URL(context.req.url);
-    const notice = shown.notice ?? notices.of(context.req.query('notice'));
+    const notice = renderOptions.notice ?? notices.of(context.req.query('notice'));
     url.searchParams.delete('notice');
     const frame = { ...localFrame(ports), title, address: url.pathname + url.search, notice };
     await operator.counts.refresh();
-    return context.html(page({ ...frame, counts: operator.counts.latest() }, content), shown.status);
+    return context.html(page({ ...frame, counts: operator.counts.latest() }, content), renderOptions.status);
   };
-  const notFound = (context: Context) => show(context, 'Page not found', [], { status: 404 });
-  const showPublish = async (context: Context, prefill: Prefill, shown?: Shown) => {
+  const notFound = (context: Context) => renderPage(context, 'Page not found', [], { status: 404 });
+  const renderPublishPage = async (context: Context, prefill: Prefill, renderOptions?: RenderOptions) => {
     // The form is still useful without examples.
     const examples = await fetchDescription(ports).then(
       ({ functions }) => examplesFor(functions),
       () => [],
     );
-    return show(context, 'Publish', publishPage(ports, examples, prefill), shown);
+    return renderPage(context, 'Publish', publishPage(ports, examples, prefill), renderOptions);
   };
   const seeOther = (path: string, notice: Notice): Response =>
     new Response(null, { status: 303, headers: { location: `${path}?notice=${notices.add(notice)}` } });
@@ -66,15 +66,17 @@ export function localDesk(ports: DeskPorts): Desk {
   app.get('/desk/', (context) => {
     const example = context.req.query('example');
     if (example === undefined) return operator.app.request(pathOf('overview'));
-    return context.redirect(`${PUBLISH}?example=${encodeURIComponent(example)}`, 302);
+    return context.redirect(`${PUBLISH_PATH}?example=${encodeURIComponent(example)}`, 302);
   });
   app.get('/desk/streams', (context) => context.redirect(pathOf('streams list'), 302));
-  app.get(PUBLISH, (context) => showPublish(context, { example: context.req.query('example') }));
-  app.get('/desk/topics', (context) => show(context, 'Topics', topicsPage(ports)));
+  app.get(PUBLISH_PATH, (context) => renderPublishPage(context, { example: context.req.query('example') }));
+  app.get('/desk/topics', (context) => renderPage(context, 'Topics', topicsPage(ports)));
   app.get('/desk/subscriptions/:project/:id', (context) => {
     const { project, id } = context.req.param();
-    const found = subscriptionPage(ports, `projects/${project}/subscriptions/${id}`);
-    return found === undefined ? notFound(context) : show(context, `Subscription ${id}`, found);
+    const pageContent = subscriptionPage(ports, `projects/${project}/subscriptions/${id}`);
+    return pageContent === undefined
+      ? notFound(context)
+      : renderPage(context, `Subscription ${id}`, pageContent);
   });
   app.get('/desk/subscriptions/:project/:id/messages/:message', async (context) => {
     const { project, id, message } = context.req.param();
@@ -87,76 +89,83 @@ export function localDesk(ports: DeskPorts): Desk {
     );
     return context.body(new Uint8Array(data));
   });
-  app.get('/desk/waiting', (context) => show(context, 'Queued messages', waitingPage(ports)));
+  app.get('/desk/waiting', (context) => renderPage(context, 'Queued messages', waitingPage(ports)));
   app.get('/desk/documents', (context) => {
     const { database, path, after = '' } = context.req.query();
     return database === undefined || path === undefined
-      ? show(context, 'Documents', collectionsPage(ports))
-      : show(context, `Documents in ${path}`, collectionPage(ports, database, path, after));
+      ? renderPage(context, 'Documents', collectionsPage(ports))
+      : renderPage(context, `Documents in ${path}`, collectionPage(ports, database, path, after));
   });
-  app.get(FAULTS, (context) => show(context, 'Faults', faultsPage(ports)));
+  app.get(FAULTS_PATH, (context) => renderPage(context, 'Faults', faultsPage(ports)));
   app.get('/desk/log', (context) => {
     const { source = '', words = '' } = context.req.query();
-    return show(context, 'Log', logPage(ports, source, words));
+    return renderPage(context, 'Log', logPage(ports, source, words));
   });
-  app.post(PUBLISH, async (context) => {
-    const given = await formOf(context.req.raw);
+  app.post(PUBLISH_PATH, async (context) => {
+    const formData = await formOf(context.req.raw);
     try {
-      const publication = publicationOf(given);
+      const publication = publicationOf(formData);
       await publish(ports, publication);
       const { copies, topic } = publication;
       const text = `Published ${copies === 1 ? '1 message' : `${copies} copies`} to ${idOf(topic)}.`;
-      return seeOther(PUBLISH, { kind: 'done', text });
+      return seeOther(PUBLISH_PATH, { kind: 'done', text });
     } catch (error) {
-      return showPublish(context, { typed: fieldsOf(given) }, { status: 400, notice: failure(error) });
+      return renderPublishPage(
+        context,
+        { typed: fieldsOf(formData) },
+        { status: 400, notice: failureNotice(error) },
+      );
     }
   });
   app.post('/desk/clock/:action', async (context) => {
-    const given = await formOf(context.req.raw);
-    const back = textIn(given, 'back');
-    const noticePage = WITH_NOTICE.exec(back)?.[0];
+    const formData = await formOf(context.req.raw);
+    const back = formText(formData, 'back');
+    const noticePage = NOTICE_PAGE_PATTERN.exec(back)?.[0];
     try {
-      const text = await moveClock(ports, context.req.param('action'), given);
+      const text = await moveClock(ports, context.req.param('action'), formData);
       operator.counts.expire();
-      if (noticePage === undefined && BACK.test(back)) return context.redirect(back, 303);
-      return seeOther(noticePage ?? PUBLISH, { kind: 'done', text });
+      if (noticePage === undefined && RETURN_PATH_PATTERN.test(back)) return context.redirect(back, 303);
+      return seeOther(noticePage ?? PUBLISH_PATH, { kind: 'done', text });
     } catch (error) {
-      return seeOther(noticePage ?? PUBLISH, failure(error));
+      return seeOther(noticePage ?? PUBLISH_PATH, failureNotice(error));
     }
   });
-  app.post(FAULTS, async (context) => {
-    const plan = textIn(await formOf(context.req.raw), 'plan');
+  app.post(FAULTS_PATH, async (context) => {
+    const plan = formText(await formOf(context.req.raw), 'plan');
     try {
       ports.faults.set(parseJsonDocument(plan, 'plan').value);
-      return seeOther(FAULTS, {
+      return seeOther(FAULTS_PATH, {
         kind: 'done',
         text: 'The fault plan is active. Calls are counted from now.',
       });
     } catch (error) {
-      return show(context, 'Faults', faultsPage(ports, plan), { status: 400, notice: failure(error) });
+      return renderPage(context, 'Faults', faultsPage(ports, plan), {
+        status: 400,
+        notice: failureNotice(error),
+      });
     }
   });
   app.post('/desk/faults/clear', () => {
     ports.faults.clear();
-    return seeOther(FAULTS, { kind: 'done', text: 'Cleared the fault plan.' });
+    return seeOther(FAULTS_PATH, { kind: 'done', text: 'Cleared the fault plan.' });
   });
   app.post('/desk/reset', async (context) => {
     try {
-      if (textIn(await formOf(context.req.raw), 'sure') !== 'yes')
+      if (formText(await formOf(context.req.raw), 'sure') !== 'yes')
         throw new Error('Tick the box to confirm the reset.');
       await ports.reset();
       operator.counts.expire();
-      return seeOther(PUBLISH, { kind: 'done', text: 'Reset the stack to its initial state.' });
+      return seeOther(PUBLISH_PATH, { kind: 'done', text: 'Reset the stack to its initial state.' });
     } catch (error) {
-      return seeOther(FAULTS, failure(error));
+      return seeOther(FAULTS_PATH, failureNotice(error));
     }
   });
   app.route('/', operator.app);
   app.notFound(notFound);
   app.onError((error, context) =>
     error instanceof FormError
-      ? show(context, 'Invalid form', [], { status: 400, notice: failure(error) })
-      : show(context, 'The page failed', [], { status: 500, notice: failure(error) }),
+      ? renderPage(context, 'Invalid form', [], { status: 400, notice: failureNotice(error) })
+      : renderPage(context, 'The page failed', [], { status: 500, notice: failureNotice(error) }),
   );
   return async (request) => app.fetch(request);
 }
@@ -173,41 +182,41 @@ async function formOf(request: Request): Promise<FormData> {
   }
 }
 
-const failure = (error: unknown): Notice => ({
+const failureNotice = (error: unknown): Notice => ({
   kind: 'failed',
   text: describeError(error),
 });
 
-function textIn(form: FormData, name: string): string {
+function formText(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === 'string' ? value : '';
 }
 
 /** Returns the text of the notice. Throws if the clock rejects the move. */
 async function moveClock({ clock, post }: DeskPorts, action: string, form: FormData): Promise<string> {
-  const before = clock.now();
+  const startMs = clock.now();
   switch (action) {
     case 'advance': {
-      const { status, body } = await post('/clock/advance', { by: textIn(form, 'by').trim() });
+      const { status, body } = await post('/clock/advance', { by: formText(form, 'by').trim() });
       if (status !== 200) throw new Error(String((body as Readonly<{ error?: unknown }>).error));
       break;
     }
     case 'to': {
-      const at = Number(textIn(form, 'at'));
-      if (!Number.isSafeInteger(at))
+      const targetMs = Number(formText(form, 'at'));
+      if (!Number.isSafeInteger(targetMs))
         throw new Error('The time must be an integer in milliseconds since the epoch.');
       // The clock may have passed this time since the page was rendered, and it never goes back.
-      await clock.advance(Math.max(at - before, 0));
+      await clock.advance(Math.max(targetMs - startMs, 0));
       break;
     }
     case 'freeze':
       clock.freeze();
-      return `The clock is frozen at ${utc(before)}.`;
+      return `The clock is frozen at ${formatUtc(startMs)}.`;
     case 'resume':
       clock.resume();
       return 'The clock is running.';
     default:
       throw new Error(`Unknown clock action "${action}".`);
   }
-  return `Moved the clock by ${lengthOf(clock.now() - before)}, to ${utc(clock.now())}.`;
+  return `Moved the clock by ${formatDuration(clock.now() - startMs)}, to ${formatUtc(clock.now())}.`;
 }

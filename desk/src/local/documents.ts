@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { DeskPorts, DocumentLook } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, utc, valueText } from '../show.ts';
+import { idOf, formatUtc, valueText } from '../show.ts';
 
 const PAGE_SIZE = 50;
 
@@ -30,23 +30,23 @@ const collectionPath = (database: string, path: string, after?: string): string 
 
 export function collectionPage({ looks }: DeskPorts, database: string, path: string, after: string): Html {
   if (looks.firestore === undefined) return EXTERNAL_FIRESTORE;
-  const found = looks.firestore.documents(database, path, PAGE_SIZE + 1, after);
-  const shown = found.slice(0, PAGE_SIZE);
-  const last = shown.at(-1);
+  const fetchedDocuments = looks.firestore.documents(database, path, PAGE_SIZE + 1, after);
+  const pageDocuments = fetchedDocuments.slice(0, PAGE_SIZE);
+  const last = pageDocuments.at(-1);
   return html`<p><a href="/desk/documents">All collections</a></p>
 ${liveSection(
   'documents',
   'Documents',
-  shown.length === 0
+  pageDocuments.length === 0
     ? html`<p class="empty">No ${after === '' ? '' : 'more '}documents.</p>`
-    : html`${shown.map(card)}`,
+    : html`${pageDocuments.map(documentCard)}`,
 )}
-${found.length > PAGE_SIZE && last !== undefined ? html`<p><a href="${collectionPath(database, path, last.id)}">Next page</a></p>` : ''}`;
+${fetchedDocuments.length > PAGE_SIZE && last !== undefined ? html`<p><a href="${collectionPath(database, path, last.id)}">Next page</a></p>` : ''}`;
 }
 
-const card = ({ id, fields, updatedMs }: DocumentLook): Html =>
+const documentCard = ({ id, fields, updatedMs }: DocumentLook): Html =>
   html`<details class="card" id="document-${id}">
-<summary><code>${id}</code> <span class="quiet">updated ${utc(updatedMs)}</span></summary>
+<summary><code>${id}</code> <span class="quiet">updated ${formatUtc(updatedMs)}</span></summary>
 <dl>${Object.entries(fields)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => html`<dt>${name}</dt><dd><pre>${valueText(value)}</pre></dd>`)}</dl>

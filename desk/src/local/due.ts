@@ -5,8 +5,8 @@ import type { DeskPorts, DocumentLook, Looks, TaskLook } from 'pubsub-guarantees
 import { addressOf } from '../operator/forms.ts';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, preview, relative, utc } from '../show.ts';
-import { brief } from './message-view.ts';
+import { idOf, preview, formatRelativeTime, formatUtc } from '../show.ts';
+import { messageSummary } from './message-view.ts';
 
 const MAX_TASKS = 100;
 
@@ -38,7 +38,7 @@ export function dueTable({ looks, clock }: DeskPorts, limit: number, back: strin
     const isObsolete = schedule !== undefined && schedule['generation'] !== delayed?.entry?.generation;
     const atMs = delayed?.dueTimeMs ?? task.dueMs;
     return [
-      html`<strong>${task.isInFlight ? 'running' : relative(atMs, nowMs)}</strong><br><span class="quiet">${utc(atMs)}</span>`,
+      html`<strong>${task.isInFlight ? 'running' : formatRelativeTime(atMs, nowMs)}</strong><br><span class="quiet">${formatUtc(atMs)}</span>`,
       isObsolete
         ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
         : html`${describeTask(task, delayed)}${schedule && scheduleLink(schedule)}`,
@@ -81,11 +81,11 @@ function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {
   const { message, hop, payload, scheduleTimeMs, dueTimeMs } = delayed;
   const content =
     payload === undefined
-      ? brief({ ...message, orderingKey: message.orderingKey ?? '' })
+      ? messageSummary({ ...message, orderingKey: message.orderingKey ?? '' })
       : html`<span class="quiet">A large message, kept in the payload store</span>`;
   return html`${content}${
     scheduleTimeMs < dueTimeMs &&
-    html`<br><span class="quiet">Hop ${hop + 1}: queued again on ${utc(scheduleTimeMs)}</span>`
+    html`<br><span class="quiet">Hop ${hop + 1}: queued again on ${formatUtc(scheduleTimeMs)}</span>`
   }`;
 }
 

@@ -72,18 +72,18 @@ export function examplesFor(consumers: readonly DescribedFunction[]): readonly E
   const candidates = consumers
     .filter(({ kind }) => kind !== 'saga')
     .toSorted((a, b) => countStages(a) - countStages(b));
-  return TEMPLATES.flatMap(({ stage, data, attributes, copies = 1, ...shown }) => {
+  return TEMPLATES.flatMap(({ stage, data, attributes, copies = 1, ...labels }) => {
     const topic = candidates.find((consumer) => consumer[stage])?.sourceTopic;
     if (topic === undefined) return [];
     // Other stages on the topic may reject a message that lacks their attributes.
-    const onTopic = consumers.filter(({ sourceTopic }) => sourceTopic === topic);
-    const unique = `example-${randomUUID().slice(0, 8)}`;
+    const topicConsumers = consumers.filter(({ sourceTopic }) => sourceTopic === topic);
+    const uniqueId = `example-${randomUUID().slice(0, 8)}`;
     const lines = Object.entries({
-      ...(onTopic.some(({ claims }) => claims) && { dedupId: unique }),
-      ...(onTopic.some(({ streams }) => streams) && { sequenceKey: unique, sequence: '1' }),
+      ...(topicConsumers.some(({ claims }) => claims) && { dedupId: uniqueId }),
+      ...(topicConsumers.some(({ streams }) => streams) && { sequenceKey: uniqueId, sequence: '1' }),
       ...attributes,
     }).map(([name, value]) => `${name}=${value}`);
     const fields = { topic: idOf(topic), data: JSON.stringify(data), attributes: lines.join('\n') };
-    return { ...shown, fields: { ...fields, copies: String(copies) } };
+    return { ...labels, fields: { ...fields, copies: String(copies) } };
   });
 }

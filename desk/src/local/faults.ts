@@ -2,8 +2,8 @@
 import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
-import { live, table } from '../page.ts';
-import { idOf, utc } from '../show.ts';
+import { liveRegion, table } from '../page.ts';
+import { idOf, formatUtc } from '../show.ts';
 
 const MAX_FAULTS = 50;
 
@@ -12,26 +12,30 @@ const EXAMPLE = {
   rules: [{ service: 'pubsub', method: 'Acknowledge', share: 0.1, action: { type: 'drop-ack' } }],
 };
 
-/** `given` is a rejected plan, shown again so that it can be corrected. */
-export function faultsPage({ faults }: DeskPorts, given?: string): readonly Html[] {
+/** `rejectedPlan` is a rejected plan, shown again so that it can be corrected. */
+export function faultsPage({ faults }: DeskPorts, rejectedPlan?: string): readonly Html[] {
   const plan = faults.plan();
-  const fired = faults.fired();
+  const fireCounts = faults.fired();
   const hasRules = plan.rules.length > 0;
   return [
     html`<section aria-labelledby="plan"><h2 id="plan">Fault plan</h2>
 <p>${hasRules ? 'A plan is active, so the menu shows no counts.' : 'No plan is active.'} The first rule that fires applies to a call. See Faults in <code>emulator/README.md</code> for the actions.</p>
 <form method="post" action="/desk/faults" class="fields">
-<label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${given ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
+<label class="wide">Plan, as JSON <textarea name="plan" rows="14" spellcheck="false">${rejectedPlan ?? JSON.stringify(hasRules ? plan : EXAMPLE, null, 2)}</textarea></label>
 <p class="submit"><button class="main">Activate plan</button></p>
 </form>
 ${hasRules ? html`<form method="post" action="/desk/faults/clear"><button>Clear plan</button></form>` : ''}</section>`,
     html`<section aria-labelledby="done"><h2 id="done">Injected faults</h2>
-${live(
+${liveRegion(
   'done',
   html`${table(
     'Rules and how often each has fired',
     ['Rule', 'Applies to', 'Fired'],
-    plan.rules.map((rule, index) => [rule.action.type, `${rule.service} ${rule.method}`, fired[index] ?? 0]),
+    plan.rules.map((rule, index) => [
+      rule.action.type,
+      `${rule.service} ${rule.method}`,
+      fireCounts[index] ?? 0,
+    ]),
     'No rules.',
   )}
 ${table(
@@ -42,7 +46,7 @@ ${table(
     .slice(-MAX_FAULTS)
     .toReversed()
     .map(({ timeMs, action, skipped, service, method, n, resource }) => [
-      html`<span class="quiet">${utc(timeMs)}</span>`,
+      html`<span class="quiet">${formatUtc(timeMs)}</span>`,
       `${action}${skipped === undefined ? '' : ` (skipped: ${skipped})`}`,
       `${service} ${method}, call ${n}`,
       idOf(resource),

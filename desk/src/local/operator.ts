@@ -12,7 +12,7 @@ import {
   parseDescription,
   sweepPlans,
 } from 'pubsub-guarantees/desk';
-import { countAttention } from 'pubsub-guarantees/internal/attention';
+import { readMenuCounts } from 'pubsub-guarantees/internal/attention';
 import { httpEndpoint } from 'pubsub-guarantees/receive';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import { operatorApp } from '../operator/app.ts';
@@ -27,12 +27,14 @@ export const localFrame = ({ clock }: DeskPorts): Pick<Frame, 'brand' | 'stack'>
 });
 
 export function localOperator(ports: DeskPorts): Readonly<{ app: Hono; counts: MenuCounts }> {
-  let opened: Promise<Desk> | undefined;
-  const desk = (): Promise<Desk> => (opened ??= open(ports));
+  let deskPromise: Promise<Desk> | undefined;
+  const desk = (): Promise<Desk> => (deskPromise ??= connectDesk(ports));
   // The menu never loads the clients, and never makes a call that a fault plan would count.
   const counts = menuCounts(
     async () =>
-      opened === undefined || ports.faults.plan().rules.length > 0 ? {} : countAttention(await opened),
+      deskPromise === undefined || ports.faults.plan().rules.length > 0
+        ? {}
+        : readMenuCounts(await deskPromise),
     COUNTS_MAX_AGE_MS,
   );
   const app = operatorApp({
@@ -43,19 +45,19 @@ export function localOperator(ports: DeskPorts): Readonly<{ app: Hono; counts: M
   });
   // In a deployment, the `dead-letters` function serves this push endpoint.
   app.post('/desk/dead-letters', async ({ req: request }) => {
-    const ready = await desk();
+    const openedDesk = await desk();
     const options = {
       consumer: request.query('consumer') || 'unknown',
       handlerTimeout: '60s',
-      clock: ready.clock,
-      log: ready.log,
+      clock: openedDesk.clock,
+      log: openedDesk.log,
     } as const;
     const push = {
       method: 'POST',
       headers: request.header(),
       rawBody: Buffer.from(await request.arrayBuffer()),
     };
-    const { status, body } = await httpEndpoint(keepDeadLetters(ready), options)(push);
+    const { status, body } = await httpEndpoint(keepDeadLetters(openedDesk), options)(push);
     return new Response(body || null, { status });
   });
   return { app, counts };
@@ -74,7 +76,7 @@ const databaseVariables = () =>
     ['DATABASE_URL', 'JOBS_SCHEMA', 'OUTBOX_SCHEMA'].map((name) => [name, process.env[name]]),
   );
 
-async function open(ports: DeskPorts): Promise<Desk> {
+async function connectDesk(ports: DeskPorts): Promise<Desk> {
   const description = await fetchDescription(ports);
   const { openDesk } = await import('pubsub-guarantees/desk/firestore');
   const desk = openDesk(description, {
@@ -88,21 +90,21 @@ async function open(ports: DeskPorts): Promise<Desk> {
   return desk;
 }
 
-const SWEEP_EVERY_MS = 2_000;
+const SWEEP_INTERVAL_MS = 2_000;
 
 /** Sweeps may overlap, because each runs its plans to the end. Returns a function that stops them all. */
 function startSweeping(desk: Desk): () => Promise<void> {
   const stop = new AbortController();
-  const running = new Set<Promise<unknown>>();
+  const activeSweeps = new Set<Promise<unknown>>();
   const timer = setInterval(() => {
     const sweep = sweepPlans(desk, { deadline: Infinity, signal: stop.signal })
       .catch((error: unknown) => desk.log.warn('The plan sweep failed.', { error: describeError(error) }))
-      .finally(() => running.delete(sweep));
-    running.add(sweep);
-  }, SWEEP_EVERY_MS);
+      .finally(() => activeSweeps.delete(sweep));
+    activeSweeps.add(sweep);
+  }, SWEEP_INTERVAL_MS);
   return async () => {
     clearInterval(timer);
     stop.abort();
-    await Promise.all(running);
+    await Promise.all(activeSweeps);
   };
 }

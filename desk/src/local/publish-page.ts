@@ -3,18 +3,18 @@ import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, relative } from '../show.ts';
+import { idOf, formatRelativeTime } from '../show.ts';
 import { dueTable } from './due.ts';
 import type { Example } from './examples.ts';
-import { brief } from './message-view.ts';
+import { messageSummary } from './message-view.ts';
 import { type Fields, MAX_COPIES } from './publish.ts';
-import { deliveries, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
+import { deliveriesTable, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
 
 /** The form starts with an example's fields, or with the fields of a rejected form. */
 export type Prefill = Readonly<{ example?: string | undefined; typed?: Fields }>;
 
 const MAX_ROWS = 10;
-const EMPTY: Fields = { topic: '', data: '', attributes: '', orderingKey: '', copies: '1' };
+const EMPTY_FIELDS: Fields = { topic: '', data: '', attributes: '', orderingKey: '', copies: '1' };
 
 export function publishPage(
   ports: DeskPorts,
@@ -22,21 +22,26 @@ export function publishPage(
   prefill: Prefill,
 ): readonly Html[] {
   const nowMs = ports.clock.now();
-  const chosen = examples.find(({ key }) => key === prefill.example);
-  const fields = { ...EMPTY, topic: examples[0]?.fields.topic ?? '', ...chosen?.fields, ...prefill.typed };
+  const selectedExample = examples.find(({ key }) => key === prefill.example);
+  const fields = {
+    ...EMPTY_FIELDS,
+    topic: examples[0]?.fields.topic ?? '',
+    ...selectedExample?.fields,
+    ...prefill.typed,
+  };
   const links = examples.map(
     ({ key, name, outcome }) =>
-      html`<li><a href="/desk/publish?example=${key}"${key === chosen?.key && html` aria-current="true"`}><strong>${name}</strong> <span class="quiet">${outcome}</span></a></li>`,
+      html`<li><a href="/desk/publish?example=${key}"${key === selectedExample?.key && html` aria-current="true"`}><strong>${name}</strong> <span class="quiet">${outcome}</span></a></li>`,
   );
   return [
     html`<p class="summary">Send a test message${links.length > 0 && ', or start from an example'}.</p>`,
     html`<section>${links.length > 0 && html`<ul class="examples" aria-label="Examples">${links}</ul>`}${form(ports, fields)}</section>`,
     liveSection('due', 'Queued for later', dueTable(ports, MAX_ROWS, '/desk/publish')),
-    liveSection('arrived', 'Waiting for a subscriber', unpulled(ports, nowMs)),
+    liveSection('arrived', 'Waiting for a subscriber', pullBacklogTable(ports, nowMs)),
     liveSection(
       'delivered',
       'Recent deliveries',
-      deliveries(ports.looks.pubsub?.ended().slice(0, MAX_ROWS) ?? [], nowMs),
+      deliveriesTable(ports.looks.pubsub?.ended().slice(0, MAX_ROWS) ?? [], nowMs),
     ),
   ];
 }
@@ -63,7 +68,7 @@ function form({ looks }: DeskPorts, fields: Fields): Html {
 </form>`;
 }
 
-function unpulled({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
+function pullBacklogTable({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
   if (pubsub === undefined) return EXTERNAL_PUBSUB;
   const rows = pubsub
     .subscriptions()
@@ -75,9 +80,9 @@ function unpulled({ looks: { pubsub } }: DeskPorts, nowMs: number): Html {
     'Messages in pull subscriptions',
     ['Published', 'Subscription', 'Message'],
     rows.map(({ name, waiting }) => [
-      relative(waiting.publishTimeMs, nowMs),
+      formatRelativeTime(waiting.publishTimeMs, nowMs),
       html`<a class="whole" href="${subscriptionPath(name)}">${idOf(name)}</a>`,
-      brief(waiting.message),
+      messageSummary(waiting.message),
     ]),
     'No messages are waiting.',
   );

@@ -32,15 +32,15 @@ export function publicationOf(form: FormData): Publication {
   if (count * (data.length + attributes.length) > MAX_PUBLISH_BYTES) {
     throw new Error(`Together, the copies exceed Pub/Sub's limit of ${MAX_PUBLISH_BYTES} bytes.`);
   }
-  const pairs = attributes.split(/\r?\n/).filter((line) => line.trim() !== '');
-  const named = pairs.map((line) => {
-    const at = line.indexOf('=');
-    if (at < 1) throw new Error(`Write the attribute "${line.trim()}" as name=value.`);
-    return [line.slice(0, at).trim(), line.slice(at + 1).trim()] as const;
+  const attributeLines = attributes.split(/\r?\n/).filter((line) => line.trim() !== '');
+  const attributeEntries = attributeLines.map((line) => {
+    const separatorIndex = line.indexOf('=');
+    if (separatorIndex < 1) throw new Error(`Write the attribute "${line.trim()}" as name=value.`);
+    return [line.slice(0, separatorIndex).trim(), line.slice(separatorIndex + 1).trim()] as const;
   });
-  const repeated = [...Map.groupBy(named, ([name]) => name)].find(([, all]) => all.length > 1);
-  if (repeated !== undefined) throw new Error(`The attribute "${repeated[0]}" is given twice.`);
-  return { topic, data, orderingKey, copies: count, attributes: Object.fromEntries(named) };
+  const duplicate = [...Map.groupBy(attributeEntries, ([name]) => name)].find(([, all]) => all.length > 1);
+  if (duplicate !== undefined) throw new Error(`The attribute "${duplicate[0]}" is given twice.`);
+  return { topic, data, orderingKey, copies: count, attributes: Object.fromEntries(attributeEntries) };
 }
 
 export function fieldsOf(form: FormData): Fields {
@@ -69,10 +69,10 @@ export async function publish(ports: Pick<DeskPorts, 'post'>, publication: Publi
   const { status, body } = await ports.post(`/v1/${encodeURI(topic)}:publish`, {
     messages: Array.from({ length: copies }, () => message),
   });
-  if (status !== 200) throw new Error(messageIn(body));
+  if (status !== 200) throw new Error(errorMessageOf(body));
 }
 
-function messageIn(body: unknown): string {
+function errorMessageOf(body: unknown): string {
   const { error } = (body ?? {}) as Readonly<{ error?: unknown }>;
   if (typeof error === 'string') return error;
   const { message } = (error ?? {}) as Readonly<{ message?: unknown }>;

@@ -3,8 +3,8 @@ import { html } from 'hono/html';
 import type { Ended, SubscriptionLook } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { table } from '../page.ts';
-import { idOf, relative } from '../show.ts';
-import { brief } from './message-view.ts';
+import { idOf, formatRelativeTime } from '../show.ts';
+import { messageSummary } from './message-view.ts';
 
 export const subscriptionPath = (name: string): string => {
   const [, project = '', , id = ''] = name.split('/');
@@ -13,15 +13,15 @@ export const subscriptionPath = (name: string): string => {
 
 export const EXTERNAL_PUBSUB = html`<p class="empty">This stack uses an external Pub/Sub server, so Desk cannot show its contents.</p>`;
 
-export function deliveries(ended: readonly Ended[], nowMs: number): Html {
+export function deliveriesTable(ended: readonly Ended[], nowMs: number): Html {
   const list = table(
     'Recent deliveries',
     ['When', 'Subscription', 'Outcome', 'Message'],
     ended.map(({ subscription, message, endedMs, how, by, failures }) => [
-      relative(endedMs, nowMs),
+      formatRelativeTime(endedMs, nowMs),
       html`<a class="whole" href="${subscriptionPath(subscription)}">${idOf(subscription)}</a>`,
       `${how}${by === 'push' ? ' by its endpoint' : ''}${failures > 0 ? `, after ${failures} failed deliver${failures === 1 ? 'y' : 'ies'}` : ''}`,
-      brief(message),
+      messageSummary(message),
     ]),
     'No deliveries yet.',
   );

@@ -3,9 +3,9 @@ import { html } from 'hono/html';
 import type { DeskPorts, SubscriptionLook, Waiting } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, relative, utc } from '../show.ts';
+import { idOf, formatRelativeTime, formatUtc } from '../show.ts';
 import { messageCard } from './message-view.ts';
-import { deliveries, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
+import { deliveriesTable, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
 
 const MAX_MESSAGES = 50;
 const MAX_DELIVERIES = 20;
@@ -15,16 +15,16 @@ export function topicsPage({ looks }: DeskPorts): Html {
   if (pubsub === undefined) return EXTERNAL_PUBSUB;
   const byName = new Map(pubsub.subscriptions().map((each) => [each.config.name, each]));
   const topics = pubsub.topics();
-  const known = new Set(topics.flatMap(({ subscriptions }) => subscriptions));
+  const attachedNames = new Set(topics.flatMap(({ subscriptions }) => subscriptions));
   const rows = [
     ...topics.flatMap(({ config, subscriptions }) => {
-      const found = subscriptions.flatMap((name) => byName.get(name) ?? []);
-      return found.length === 0
+      const topicSubscriptions = subscriptions.flatMap((name) => byName.get(name) ?? []);
+      return topicSubscriptions.length === 0
         ? [[idOf(config.name), html`<span class="quiet">none, so messages are dropped</span>`, '', '']]
-        : found.map((each) => [idOf(config.name), ...subscriptionCells(each)]);
+        : topicSubscriptions.map((each) => [idOf(config.name), ...subscriptionCells(each)]);
     }),
     ...[...byName.values()]
-      .filter(({ config }) => !known.has(config.name))
+      .filter(({ config }) => !attachedNames.has(config.name))
       .map((each) => [html`<span class="quiet">deleted or detached</span>`, ...subscriptionCells(each)]),
   ];
   return liveSection(
@@ -39,23 +39,23 @@ export function topicsPage({ looks }: DeskPorts): Html {
   );
 }
 
-const subscriptionCells = (each: SubscriptionLook): readonly unknown[] => [
-  html`<a href="${subscriptionPath(each.config.name)}">${idOf(each.config.name)}</a>`,
-  describeBacklog(each),
-  each.config.pushConfig === null
+const subscriptionCells = (subscriptionInfo: SubscriptionLook): readonly unknown[] => [
+  html`<a href="${subscriptionPath(subscriptionInfo.config.name)}">${idOf(subscriptionInfo.config.name)}</a>`,
+  describeBacklog(subscriptionInfo),
+  subscriptionInfo.config.pushConfig === null
     ? 'pull'
-    : html`push to <code>${each.config.pushConfig.pushEndpoint}</code>`,
+    : html`push to <code>${subscriptionInfo.config.pushConfig.pushEndpoint}</code>`,
 ];
 
 /** Returns undefined if the subscription does not exist. */
 export function subscriptionPage({ looks, clock }: DeskPorts, name: string): readonly Html[] | undefined {
   const { pubsub } = looks;
-  const found = pubsub?.subscriptions().find(({ config }) => config.name === name);
-  if (pubsub === undefined || found === undefined) return undefined;
-  const { config } = found;
+  const subscriptionInfo = pubsub?.subscriptions().find(({ config }) => config.name === name);
+  if (pubsub === undefined || subscriptionInfo === undefined) return undefined;
+  const { config } = subscriptionInfo;
   const nowMs = clock.now();
   const waiting = pubsub.waiting(name, MAX_MESSAGES);
-  const total = found.waiting + found.inFlight;
+  const total = subscriptionInfo.waiting + subscriptionInfo.inFlight;
   const ended = pubsub
     .ended()
     .filter(({ subscription }) => subscription === name)
@@ -72,17 +72,17 @@ ${config.deadLetterPolicy === null ? '' : html`<dt>Dead letters</dt><dd>to ${idO
     liveSection(
       'backlog',
       'Backlog',
-      html`<p>${describeBacklog(found)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
+      html`<p>${describeBacklog(subscriptionInfo)}${total > waiting.length ? `; the first ${waiting.length} are shown` : ''}</p>
 ${waiting.map((each) => messageCard(each.message, stateOf(each, nowMs), `message-${each.message.messageId}`, `${subscriptionPath(name)}/messages/${each.message.messageId}`))}`,
     ),
-    liveSection('ended', 'Recent deliveries', deliveries(ended, nowMs)),
+    liveSection('ended', 'Recent deliveries', deliveriesTable(ended, nowMs)),
   ];
 }
 
 function stateOf({ state, untilMs, failures, publishTimeMs }: Waiting, nowMs: number): string {
-  const until = untilMs === undefined ? '' : ` until ${utc(untilMs)}`;
+  const until = untilMs === undefined ? '' : ` until ${formatUtc(untilMs)}`;
   const failed = failures === 0 ? '' : `, failed ${failures} time${failures === 1 ? '' : 's'}`;
-  return `${state}${until}${failed}, published ${relative(publishTimeMs, nowMs)}`;
+  return `${state}${until}${failed}, published ${formatRelativeTime(publishTimeMs, nowMs)}`;
 }
 
 /** Returns the data of a message in the subscription's backlog. */

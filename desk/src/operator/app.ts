@@ -23,7 +23,7 @@ import { hasTooManyFields, TOO_MANY_FIELDS } from '../form-limit.ts';
 import { readIncident } from '../incidents.ts';
 import { RUNS_PATH } from '../menu.ts';
 import type { Html } from '../html.ts';
-import { type Frame, live, type Notice, page, pathOf } from '../page.ts';
+import { type Frame, liveRegion, type Notice, page, pathOf } from '../page.ts';
 import { blockHtml } from './blocks.ts';
 import { actionOf, addressOf, formOf, inputOf, type Reader, valuesOf } from './forms.ts';
 import type { MenuCounts } from './menu-counts.ts';
@@ -41,9 +41,9 @@ export function operatorApp(ports: OperatorPorts): Hono {
   const app = new Hono();
   for (const action of ACTIONS) {
     const isChange = action.outcome !== undefined;
-    app.all(pathOf(action.name, API), (context) => answerApi(ports, action, context));
+    app.all(pathOf(action.name, API_BASE), (context) => handleApiRequest(ports, action, context));
     app.on(isChange ? ['GET', 'POST'] : ['GET'], pathOf(action.name), (context) =>
-      answerPage(ports, action, context),
+      handlePageRequest(ports, action, context),
     );
   }
   app.get(RUNS_PATH, async (context) => {
@@ -58,23 +58,23 @@ export function operatorApp(ports: OperatorPorts): Hono {
     const frame = { ...ports.frame(actor), address: context.req.path, counts: ports.counts.latest() };
     return context.html(page({ ...frame, title: incident.title }, incident.content));
   });
-  app.all(`${API}/*`, (context) => {
-    const text = `Unknown action. Use one of: ${ACTIONS.map(({ name }) => pathOf(name, API)).join(', ')}`;
+  app.all(`${API_BASE}/*`, (context) => {
+    const text = `Unknown action. Use one of: ${ACTIONS.map(({ name }) => pathOf(name, API_BASE)).join(', ')}`;
     return context.json({ code: 'DESK_NOT_FOUND', text }, 404);
   });
   return app;
 }
 
-const API = '/desk/api/v1';
+const API_BASE = '/desk/api/v1';
 
 /** False if the sagas cannot be read, because their page shows the error. */
 async function hasOnlyJobs(desk: Desk, actor: Actor): Promise<boolean> {
   if (desk.jobs === undefined) return false;
-  const listed = await perform(desk, actor, 'sagas list', { pageSize: 1 }).catch(() => undefined);
-  return listed !== undefined && !(listed.result as Readonly<{ hasSagas: boolean }>).hasSagas;
+  const sagaList = await perform(desk, actor, 'sagas list', { pageSize: 1 }).catch(() => undefined);
+  return sagaList !== undefined && !(sagaList.result as Readonly<{ hasSagas: boolean }>).hasSagas;
 }
 
-async function answerApi(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
+async function handleApiRequest(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
   const { req: request } = context;
   const actor = await ports.identify(request.raw);
   const allow = action.outcome === undefined ? 'GET' : 'POST';
@@ -105,7 +105,7 @@ async function jsonOf({ req: request }: Context): Promise<unknown> {
   throw new ConfigError('INVALID_OPTION', `${problem}. Send an object as application/json.`);
 }
 
-async function answerPage(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
+async function handlePageRequest(ports: OperatorPorts, action: Action, context: Context): Promise<Response> {
   const { req: request } = context;
   const actor = await ports.identify(request.raw);
   const desk = await ports.desk();
@@ -114,22 +114,27 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
   const isPost = request.method === 'POST';
   const query = isPost ? await request.text() : new URL(request.url).search;
   if (hasTooManyFields(query)) return context.text(TOO_MANY_FIELDS, 413);
-  const typed = valuesOf(new URLSearchParams(query));
+  const submittedValues = valuesOf(new URLSearchParams(query));
   const address = request.path + (isPost ? '' : query);
   // Started here so that it runs beside the action.
-  const counting = ports.counts.refresh();
-  const framed = async (content: readonly Html[], notice?: Notice): Promise<string> => {
-    await counting;
+  const countsRefresh = ports.counts.refresh();
+  const renderPage = async (content: readonly Html[], notice?: Notice): Promise<string> => {
+    await countsRefresh;
     const summary = html`<p class="summary">${action.summary}</p>`;
     const frame = { ...ports.frame(actor), title: action.title, address };
     return page({ ...frame, counts: ports.counts.latest(), notice }, [summary, ...content]);
   };
   const isSearch = action.name === 'lookup';
-  const form = (isSearch ? searchForm : wholeForm)(action, typed, reader);
+  const form = (isSearch ? searchForm : actionForm)(action, submittedValues, reader);
   const openForm = form === undefined ? [] : [isSearch ? form : html`<section>${form}</section>`];
-  if (isChange && !isPost) return context.html(framed(openForm));
+  if (isChange && !isPost) return context.html(renderPage(openForm));
   try {
-    const { view, next, download } = await perform(desk, actor, action.name, inputOf(action, typed));
+    const { view, next, download } = await perform(
+      desk,
+      actor,
+      action.name,
+      inputOf(action, submittedValues),
+    );
     if (isPost) ports.counts.expire();
     if (download !== undefined) return attachment(download);
     if (next !== undefined) return context.redirect(addressOf(next), 303);
@@ -137,41 +142,41 @@ async function answerPage(ports: OperatorPorts, action: Action, context: Context
     // Reads cost nothing on the local stack, so its overview refreshes at the fast rate.
     const isFast =
       action.isLive === true || (action.name === 'overview' && ports.frame(actor).stack !== undefined);
-    const content = action.isLive ? [live(isFast ? 'view' : 'slow', blocks)] : blocks;
-    if (isSearch) return context.html(framed([...openForm, ...content]));
+    const content = action.isLive ? [liveRegion(isFast ? 'view' : 'slow', blocks)] : blocks;
+    if (isSearch) return context.html(renderPage([...openForm, ...content]));
     const filter =
       form && !isChange && action.operand === undefined
-        ? html`<details class="filter"><summary>Filter ${filterTags(typed)}</summary>${form}</details>`
+        ? html`<details class="filter"><summary>Filter ${filterTags(submittedValues)}</summary>${form}</details>`
         : html``;
-    return context.html(framed([filter, ...content]));
+    return context.html(renderPage([filter, ...content]));
   } catch (error) {
     const { status, text } = failureOf(error, desk);
-    const isJustOpened = !isPost && Object.keys(typed).length === 0;
+    const isJustOpened = !isPost && Object.keys(submittedValues).length === 0;
     // Opening a page that needs input is not an error until the form is submitted.
-    if (status === 400 && isJustOpened) return context.html(framed(openForm));
+    if (status === 400 && isJustOpened) return context.html(renderPage(openForm));
     // The menu also links to features that the deployment does not use.
     if (status === 404 && isJustOpened && action.isInMenu)
-      return context.html(framed([blockHtml({ kind: 'text', text }, reader)]));
-    return context.html(framed(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
+      return context.html(renderPage([blockHtml({ kind: 'text', text }, reader)]));
+    return context.html(renderPage(status === 403 ? [] : openForm, { kind: 'failed', text }), status);
   }
 }
 
 /** Shows the active filters while the form is folded. */
-const filterTags = (typed: Values): readonly Html[] =>
-  Object.entries(typed)
+const filterTags = (submittedValues: Values): readonly Html[] =>
+  Object.entries(submittedValues)
     .filter(([name, value]) => name !== 'pageToken' && value !== '')
     .map(([name, value]) => html`<span class="tag">${labelOf(name)}: ${String(value)}</span> `);
 
 /** Every value is in a visible field, so that a link cannot slip one into a change. */
-function wholeForm(action: Action, typed: Values, reader: Reader): Html | undefined {
+function actionForm(action: Action, submittedValues: Values, reader: Reader): Html | undefined {
   const { name, parameters, outcome } = action;
-  const ask = Object.keys(parameters).filter((field) => field !== 'pageToken');
-  if (ask.length === 0 && outcome === undefined) return undefined;
-  const input = Object.fromEntries(ask.map((field) => [field, typed[field]]));
-  return formOf({ action: name, input, text: buttonOf(action) }, ask, reader);
+  const visibleFields = Object.keys(parameters).filter((field) => field !== 'pageToken');
+  if (visibleFields.length === 0 && outcome === undefined) return undefined;
+  const input = Object.fromEntries(visibleFields.map((field) => [field, submittedValues[field]]));
+  return formOf({ action: name, input, text: buttonLabelOf(action) }, visibleFields, reader);
 }
 
-function buttonOf(action: Action): string {
+function buttonLabelOf(action: Action): string {
   if (action.outcome !== undefined) return action.isDraft ? 'Preview' : action.title;
   // A page in the menu shows a view by default, even if it can also return a file.
   return 'download' in action && !action.isInMenu ? 'Download' : 'Show';
@@ -190,7 +195,7 @@ const attachment = ({ name, bytes }: NonNullable<Performed['download']>): Respon
     },
   });
 
-const STATUS: Readonly<Record<string, 400 | 403 | 404>> = {
+const HTTP_STATUS_BY_CODE: Readonly<Record<string, 400 | 403 | 404>> = {
   INVALID_OPTION: 400,
   DESK_FORBIDDEN: 403,
   DESK_NOT_FOUND: 404,
@@ -198,7 +203,7 @@ const STATUS: Readonly<Record<string, 400 | 403 | 404>> = {
 
 function failureOf(error: unknown, { log }: Desk) {
   if (error instanceof ConfigError || error instanceof PermanentError || error instanceof TransientError) {
-    const status = STATUS[error.code] ?? (error instanceof PermanentError ? 409 : 503);
+    const status = HTTP_STATUS_BY_CODE[error.code] ?? (error instanceof PermanentError ? 409 : 503);
     return { status, code: error.code, text: error.message } as const;
   }
   log.error('a Desk action failed', {

@@ -84,12 +84,12 @@ function tableHtml({ title, columns, rows, empty, select }: Table, reader: Reade
   const [first] = calls;
   if (select === undefined || first === undefined || rows.length === 0)
     return table(title, columns, cells, empty);
-  const boxed = select.values.map((value, row) => [
+  const selectableRows = select.values.map((value, row) => [
     html`<input type="checkbox" name="${select.parameter}" value="${fieldText(value)}" aria-label="Select ${value}">`,
     ...(cells[row] ?? []),
   ]);
   // A GET: the next page is the action's form with the selection filled in.
   return html`<form action="${pathOf(first.action)}">${hiddenFields(first.input)}
-${table(title, ['Select', ...columns], boxed, empty)}
+${table(title, ['Select', ...columns], selectableRows, empty)}
 <p class="links">${calls.map(({ action, text }) => html`<button formaction="${pathOf(action)}">${text}</button>`)}</p></form>`;
 }

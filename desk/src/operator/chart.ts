@@ -2,7 +2,7 @@
 import { html } from 'hono/html';
 import type { Block } from 'pubsub-guarantees/desk';
 import type { Html } from '../html.ts';
-import { lengthOf } from '../show.ts';
+import { formatDuration } from '../show.ts';
 
 type Charts = Extract<Block, { kind: 'charts' }>;
 
@@ -17,15 +17,15 @@ export function chartHtml(
   if (first === undefined) return html`<figure>${caption}</figure>`;
   // A deployment that is younger than the period fills the width too.
   const spanMs = Math.max(toMs - Math.max(fromMs, first[0]), 1_000);
-  const highest = Math.max(threshold ?? 1, ...points.map(([, value]) => value)) || 1;
+  const maxValue = Math.max(threshold ?? 1, ...points.map(([, value]) => value)) || 1;
   const x = (atMs: number): number => Math.round(WIDTH * (1 - (toMs - atMs) / spanMs));
-  const y = (value: number): number => Math.round(BOTTOM - ((BOTTOM - TOP) * value) / highest);
+  const y = (value: number): number => Math.round(BOTTOM - ((BOTTOM - TOP) * value) / maxValue);
   const line = points.map(([atMs, value]) => `${x(atMs)} ${y(value)}`).join('L');
   // The label stands on the side of its line that has more room.
-  const limit =
+  const thresholdLine =
     threshold !== undefined &&
     html`<path class="threshold" d="M0 ${y(threshold)}H${WIDTH}"/><text y="${y(threshold) + (y(threshold) < BOTTOM / 2 ? 14 : -5)}">threshold ${threshold}</text>`;
   return html`<figure>${caption}<svg viewBox="-2 0 304 100" aria-hidden="true">
-<path class="axis" d="M0 ${BOTTOM}H${WIDTH}"/>${limit}<path class="series" d="M${line}h0"/>
-<text y="96">${lengthOf(spanMs).split(' ', 2).join(' ')} ago</text><text x="${WIDTH}" y="96" text-anchor="end">now</text></svg></figure>`;
+<path class="axis" d="M0 ${BOTTOM}H${WIDTH}"/>${thresholdLine}<path class="series" d="M${line}h0"/>
+<text y="96">${formatDuration(spanMs).split(' ', 2).join(' ')} ago</text><text x="${WIDTH}" y="96" text-anchor="end">now</text></svg></figure>`;
 }

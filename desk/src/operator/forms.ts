@@ -11,12 +11,13 @@ import {
 import { labelOf } from 'pubsub-guarantees/internal/labels';
 import type { Html } from '../html.ts';
 import { pathOf } from '../page.ts';
-import { visible } from '../show.ts';
+import { escapeInvisible } from '../show.ts';
 
 /** The current user. A page offers only the actions that this user may perform. */
 export type Reader = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;
 
-export const actionOf = (name: string): Action | undefined => ACTIONS.find((one) => one.name === name);
+export const actionOf = (name: string): Action | undefined =>
+  ACTIONS.find((candidate) => candidate.name === name);
 
 /**
  * A form cannot carry control characters: pages escape them, and a line break would split one key into two. Such values
@@ -25,9 +26,9 @@ export const actionOf = (name: string): Action | undefined => ACTIONS.find((one)
 export const fieldText = (value: string): string => (needsQuotes(value) ? JSON.stringify(value) : value);
 
 const needsQuotes = (value: string): boolean =>
-  value.includes('\n') || visible(value) !== value || value.startsWith('"');
+  value.includes('\n') || escapeInvisible(value) !== value || value.startsWith('"');
 
-function unquoted(text: string): string {
+function unquote(text: string): string {
   try {
     const value: unknown = text.startsWith('"') && JSON.parse(text);
     return typeof value === 'string' && needsQuotes(value) ? value : text;
@@ -40,7 +41,7 @@ const pairsOf = (input: Values): [string, string][] =>
   Object.entries(input).flatMap(([name, value]) =>
     value === undefined || value === false
       ? []
-      : [value].flat().map((one): [string, string] => [name, fieldText(String(one))]),
+      : [value].flat().map((item): [string, string] => [name, fieldText(String(item))]),
   );
 
 export function addressOf({ action, input }: Call): string {
@@ -51,24 +52,30 @@ export function addressOf({ action, input }: Call): string {
 export const hiddenFields = (input: Values): readonly Html[] =>
   pairsOf(input).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`);
 
-/** A form with a field for each parameter of `ask`. The rest of the call's input is fixed. */
-export function formOf({ action: name, input, text }: Link, ask: readonly string[], reader: Reader): Html {
+/** A form with a field for each parameter of `visibleFields`. The rest of the call's input is fixed. */
+export function formOf(
+  { action: name, input, text }: Link,
+  visibleFields: readonly string[],
+  reader: Reader,
+): Html {
   const { parameters = {}, outcome } = actionOf(name) ?? {};
-  const fixed = Object.fromEntries(Object.entries(input).filter(([field]) => !ask.includes(field)));
-  const start = html`method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}"`;
-  if (ask.length === 0)
-    return html`<form ${start} class="action">${hiddenFields(fixed)}<button>${text}</button></form>`;
+  const hiddenInput = Object.fromEntries(
+    Object.entries(input).filter(([field]) => !visibleFields.includes(field)),
+  );
+  const formAttributes = html`method="${outcome === undefined ? 'get' : 'post'}" action="${pathOf(name)}"`;
+  if (visibleFields.length === 0)
+    return html`<form ${formAttributes} class="action">${hiddenFields(hiddenInput)}<button>${text}</button></form>`;
   const fields = Object.entries(parameters)
-    .filter(([field]) => ask.includes(field))
+    .filter(([field]) => visibleFields.includes(field))
     .map(([field, parameter]): Field => ({ name: field, parameter, value: textOf(input[field]) }));
   const advanced = fields.filter(({ parameter }) => parameter.isAdvanced);
   // The fold is open if it holds a value, so that a link cannot hide one in a change.
-  const fold =
+  const advancedSection =
     advanced.length > 0 &&
     html`<details class="advanced"${advanced.some(isSet) && ' open'}><summary>Advanced options</summary>${advanced.map(fieldHtml)}</details>`;
-  return html`<form ${start} class="parameters">
-${hiddenFields(fixed)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${fold}<p class="submit"><button class="main">${text}</button></p>
-${ask.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((one) => html`<option value="${one}"></option>`)}</datalist>`}</form>`;
+  return html`<form ${formAttributes} class="parameters">
+${hiddenFields(hiddenInput)}${fields.filter(({ parameter }) => !parameter.isAdvanced).map(fieldHtml)}${advancedSection}<p class="submit"><button class="main">${text}</button></p>
+${visibleFields.includes('consumer') && html`<datalist id="consumers">${reader.consumers.map((consumerName) => html`<option value="${consumerName}"></option>`)}</datalist>`}</form>`;
 }
 
 type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
@@ -76,7 +83,7 @@ type Field = Readonly<{ name: string; parameter: Parameter; value: string }>;
 /** The entries of a list may be quoted already. A rejected form comes back with the browser's CR LF. */
 const textOf = (value: Values[string] = ''): string =>
   typeof value === 'object'
-    ? value.map((one) => fieldText(unquoted(one))).join('\n')
+    ? value.map((item) => fieldText(unquote(item))).join('\n')
     : String(value).replaceAll('\r\n', '\n');
 
 /** A `version` is filled in by the page, and can only prevent a change. */
@@ -90,18 +97,20 @@ function fieldHtml(field: Field): Html {
 }
 
 function controlOf({ name, parameter: { kind, choices, isRequired }, value }: Field): Html {
-  const common = html`name="${name}"${isRequired && ' required'}`;
+  const commonAttributes = html`name="${name}"${isRequired && ' required'}`;
   if (kind === 'flag')
-    return html`<input type="checkbox" ${common} value="true"${value === 'true' && ' checked'}>`;
+    return html`<input type="checkbox" ${commonAttributes} value="true"${value === 'true' && ' checked'}>`;
   if (kind !== 'text') {
     const rows = Math.min(value.split('\n').length + Math.floor(value.length / 40) + 1, 16);
     // HTML drops the first line break of a textarea.
-    return html`<textarea ${common} rows="${rows}" spellcheck="false">${value.startsWith('\n') && '\n'}${value}</textarea>`;
+    return html`<textarea ${commonAttributes} rows="${rows}" spellcheck="false">${value.startsWith('\n') && '\n'}${value}</textarea>`;
   }
   if (choices === undefined)
-    return html`<input ${common} value="${value}"${name === 'consumer' && html` list="consumers"`}>`;
-  const options = ['', ...choices].map((one) => html`<option${one === value && ' selected'}>${one}</option>`);
-  return html`<select ${common}>${options}</select>`;
+    return html`<input ${commonAttributes} value="${value}"${name === 'consumer' && html` list="consumers"`}>`;
+  const options = ['', ...choices].map(
+    (choice) => html`<option${choice === value && ' selected'}>${choice}</option>`,
+  );
+  return html`<select ${commonAttributes}>${options}</select>`;
 }
 
 /** The fields of a query or a form by name. A name that occurs several times gives a list. */
@@ -116,13 +125,13 @@ export function valuesOf(fields: URLSearchParams): Values {
 }
 
 /** Converts form fields to API input. Browsers send every line break as CR LF. */
-export const inputOf = ({ parameters }: Action, typed: Values): Values =>
+export const inputOf = ({ parameters }: Action, submittedValues: Values): Values =>
   Object.fromEntries(
-    Object.entries(typed).map(([name, value]) => {
+    Object.entries(submittedValues).map(([name, value]) => {
       const kind = parameters[name]?.kind;
-      if (typeof value !== 'string') return [name, typeof value === 'object' ? value.map(unquoted) : value];
+      if (typeof value !== 'string') return [name, typeof value === 'object' ? value.map(unquote) : value];
       const lines = value.split(/\r?\n/);
-      if (kind === 'list') return [name, lines.filter((line) => line !== '').map(unquoted)];
-      return [name, kind === 'bytes' ? Buffer.from(lines.join('\n')).toString('base64') : unquoted(value)];
+      if (kind === 'list') return [name, lines.filter((line) => line !== '').map(unquote)];
+      return [name, kind === 'bytes' ? Buffer.from(lines.join('\n')).toString('base64') : unquote(value)];
     }),
   );

@@ -16,21 +16,21 @@ export type MenuCounts = Readonly<{
 }>;
 
 export function menuCounts(read: () => Promise<Attention>, maxAgeMs: number): MenuCounts {
-  let last = { counts: {} as Attention, readAt: 0 };
+  let cached = { counts: {} as Attention, readAt: 0 };
   let freshUntil = 0;
   /** Set while a read is in flight. Settles when the read does, or after `MAX_WAIT_MS`. */
-  let waiting: Promise<unknown> | undefined;
-  const readAgain = async (): Promise<void> => {
+  let pendingRead: Promise<unknown> | undefined;
+  const reload = async (): Promise<void> => {
     freshUntil = performance.now() + maxAgeMs;
-    last = { counts: await read().catch(() => ({})), readAt: performance.now() };
-    waiting = undefined;
+    cached = { counts: await read().catch(() => ({})), readAt: performance.now() };
+    pendingRead = undefined;
   };
   return {
     async refresh() {
-      if (performance.now() >= freshUntil) waiting ??= Promise.race([readAgain(), sleep(MAX_WAIT_MS)]);
-      return waiting;
+      if (performance.now() >= freshUntil) pendingRead ??= Promise.race([reload(), sleep(MAX_WAIT_MS)]);
+      return pendingRead;
     },
-    latest: () => (performance.now() - last.readAt < MAX_STALE_MS ? last.counts : {}),
+    latest: () => (performance.now() - cached.readAt < MAX_STALE_MS ? cached.counts : {}),
     expire() {
       freshUntil = 0;
     },

@@ -14,20 +14,20 @@ const MAX_DEPTH = 4;
 
 export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
   if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
-  const undrawn = Map.groupBy(rows, ([from]) => from);
-  const sources = new Set(undrawn.keys());
+  const undrawnConsumers = Map.groupBy(rows, ([from]) => from);
+  const sources = new Set(undrawnConsumers.keys());
   const targets = new Set(rows.map(([, , , to]) => to));
 
   function topicHtml(topic: Cell, depth: number): Html {
-    const consumers = depth < MAX_DEPTH ? undrawn.get(topic) : undefined;
+    const consumers = depth < MAX_DEPTH ? undrawnConsumers.get(topic) : undefined;
     // A topic in a cycle, or with several publishers, lists its consumers only once.
-    const isElsewhere = consumers === undefined && sources.has(topic);
-    const where = undrawn.has(topic) ? 'continues below' : 'continues above';
+    const isDrawnElsewhere = consumers === undefined && sources.has(topic);
+    const continuationNote = undrawnConsumers.has(topic) ? 'continues below' : 'continues above';
     const node = html`<p class="topic"><span class="unseen">${depth === 0 ? 'Topic' : 'Publishes to topic'} </span>${draw(topic)}${
-      isElsewhere && html` <small>${where}</small>`
+      isDrawnElsewhere && html` <small>${continuationNote}</small>`
     }</p>`;
     if (consumers === undefined) return html`<div class="flow">${node}</div>`;
-    undrawn.delete(topic);
+    undrawnConsumers.delete(topic);
     const branches = consumers.map((row) => {
       const [, , , to] = row;
       return html`<li><div class="branch">${consumerHtml(row, draw)}${
@@ -37,15 +37,19 @@ export function topologyHtml({ rows, empty }: Table, draw: DrawCell): Html {
     return html`<div class="flow">${node}<ul role="list" aria-label="Consumers of ${topic}">${branches}</ul></div>`;
   }
 
-  const roots = [...sources].toSorted((one, other) => Number(targets.has(one)) - Number(targets.has(other)));
-  const trees = roots.flatMap((topic) => (undrawn.has(topic) ? html`<li>${topicHtml(topic, 0)}</li>` : []));
+  const roots = [...sources].toSorted(
+    (left, right) => Number(targets.has(left)) - Number(targets.has(right)),
+  );
+  const trees = roots.flatMap((topic) =>
+    undrawnConsumers.has(topic) ? html`<li>${topicHtml(topic, 0)}</li>` : [],
+  );
   return html`<ul class="topology" role="list">${trees}</ul>`;
 }
 
 function consumerHtml([, name, kind, , queue, delayed, deadLetters, ...counts]: Row, draw: DrawCell): Html {
-  const shown = counts.filter((count) => count !== undefined).map((count) => html`${draw(count)} `);
+  const countLabels = counts.filter((count) => count !== undefined).map((count) => html`${draw(count)} `);
   return html`<div class="stage">
-<div class="consumer"><p><b>${draw(name)}</b> <small>${draw(kind)}</small></p>${shown.length > 0 && html`<p>${shown}</p>`}</div>
+<div class="consumer"><p><b>${draw(name)}</b> <small>${draw(kind)}</small></p>${countLabels.length > 0 && html`<p>${countLabels}</p>`}</div>
 <div class="sides">${
     queue !== undefined && html`<p>${draw(queue)} ${draw(delayed)}</p>`
   }${deadLetters !== undefined && html`<p>${draw(deadLetters)}</p>`}</div></div>`;

@@ -13,13 +13,13 @@ const HTTP_AGENT = 'Google-Cloud-Tasks';
 export const APP_ENGINE_AGENT = 'AppEngine-Google; (+http://code.google.com/appengine)';
 
 /** The API reference marks the first two prefixes "Google use only". The service sets X-CloudTasks-* itself. */
-const RESERVED = /^x-(?:google|appengine|cloudtasks)-/i;
+const RESERVED_PREFIX = /^x-(?:google|appengine|cloudtasks)-/i;
 
 /**
  * Host and Content-Length are computed ("Ignored or replaced" in the API reference). The other headers control the
  * service's connection and would break the request's framing.
  */
-const REPLACED = new Set([
+const REPLACED_HEADERS = new Set([
   'host',
   'content-length',
   'connection',
@@ -40,35 +40,38 @@ const MAX_HTTP_HEADER_BYTES = 80 * 1024;
  * never a default Content-Type. An App Engine task with a body also gains Content-Length and a default Content-Type.
  * Throws INVALID_ARGUMENT for a header that cannot be sent.
  */
-export function storedHeaders(kind: TargetKind, given: Headers, bodyBytes: number): Headers {
-  const kept: Record<string, string> = {};
+export function storedHeaders(kind: TargetKind, callerHeaders: Headers, bodyBytes: number): Headers {
+  const retainedHeaders: Record<string, string> = {};
   const seen = new Set<string>();
-  let agent = '';
+  let callerAgent = '';
   let bytes = 0;
-  for (const [name, value] of Object.entries(given)) {
+  for (const [name, value] of Object.entries(callerHeaders)) {
     checkHeader(name, value);
-    const lower = name.toLowerCase();
-    if (seen.has(lower)) throw invalidArgument(`The header ${name} is given twice, in different case.`);
-    seen.add(lower);
+    const lowerName = name.toLowerCase();
+    if (seen.has(lowerName)) throw invalidArgument(`The header ${name} is given twice, in different case.`);
+    seen.add(lowerName);
     bytes += Buffer.byteLength(name) + Buffer.byteLength(value);
-    if (lower === 'user-agent') agent = value;
-    else if (!REPLACED.has(lower) && !RESERVED.test(name)) kept[name] = value;
+    if (lowerName === 'user-agent') callerAgent = value;
+    else if (!REPLACED_HEADERS.has(lowerName) && !RESERVED_PREFIX.test(name)) retainedHeaders[name] = value;
   }
   if (kind === 'http') {
     if (bytes >= MAX_HTTP_HEADER_BYTES) {
       throw invalidArgument(`HttpRequest.headers has ${bytes} bytes: less than 80KB is accepted.`);
     }
-    return { ...kept, 'User-Agent': HTTP_AGENT };
+    return { ...retainedHeaders, 'User-Agent': HTTP_AGENT };
   }
   if (bodyBytes > 0) {
-    kept['Content-Length'] = String(bodyBytes);
-    if (!seen.has('content-type')) kept['Content-Type'] = 'application/octet-stream';
+    retainedHeaders['Content-Length'] = String(bodyBytes);
+    if (!seen.has('content-type')) retainedHeaders['Content-Type'] = 'application/octet-stream';
   }
   // "Cloud Tasks will append … to the modified User-Agent" (API reference, AppEngineHttpRequest.headers).
-  return { ...kept, 'User-Agent': agent === '' ? APP_ENGINE_AGENT : `${agent} ${APP_ENGINE_AGENT}` };
+  return {
+    ...retainedHeaders,
+    'User-Agent': callerAgent === '' ? APP_ENGINE_AGENT : `${callerAgent} ${APP_ENGINE_AGENT}`,
+  };
 }
 
-export type AttemptFacts = Readonly<{
+export type AttemptInfo = Readonly<{
   kind: TargetKind;
   queueId: string;
   taskId: string;
@@ -80,14 +83,14 @@ export type AttemptFacts = Readonly<{
 }>;
 
 /** Returns the headers that the service adds to an attempt. Retries also report the previous outcome. */
-export function attemptHeaders(facts: AttemptFacts): Headers {
-  const prefix = facts.kind === 'http' ? 'X-CloudTasks-' : 'X-AppEngine-';
-  const { scheduleMicros, previous } = facts;
+export function attemptHeaders(attempt: AttemptInfo): Headers {
+  const prefix = attempt.kind === 'http' ? 'X-CloudTasks-' : 'X-AppEngine-';
+  const { scheduleMicros, previous } = attempt;
   const headers: Record<string, string> = {
-    [`${prefix}QueueName`]: facts.queueId,
-    [`${prefix}TaskName`]: facts.taskId,
-    [`${prefix}TaskRetryCount`]: String(facts.retryCount),
-    [`${prefix}TaskExecutionCount`]: String(facts.executionCount),
+    [`${prefix}QueueName`]: attempt.queueId,
+    [`${prefix}TaskName`]: attempt.taskId,
+    [`${prefix}TaskRetryCount`]: String(attempt.retryCount),
+    [`${prefix}TaskExecutionCount`]: String(attempt.executionCount),
     [`${prefix}TaskETA`]: `${Math.floor(scheduleMicros / 1e6)}.${String(scheduleMicros % 1e6).padStart(6, '0')}`,
   };
   if (previous !== undefined) {

@@ -6,12 +6,12 @@
 import { request as httpRequest, type ClientRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { Clock } from '../clock.ts';
-import { remoteTarget } from '../loopback.ts';
+import { checkRemoteTarget } from '../loopback.ts';
 import { sendingAgents } from '../sending-agents.ts';
 import type { Headers } from './headers.ts';
-import type { Outcome } from './outcome.ts';
+import type { AttemptOutcome } from './outcome.ts';
 
-type Outgoing = Readonly<{
+type OutgoingRequest = Readonly<{
   url: string;
   method: string;
   headers: Headers;
@@ -21,7 +21,7 @@ type Outgoing = Readonly<{
 }>;
 
 export type HttpSender = Readonly<{
-  send(outgoing: Outgoing, done: (outcome: Outcome) => void): void;
+  send(outgoing: OutgoingRequest, done: (outcome: AttemptOutcome) => void): void;
   /** Aborts requests in flight without calling their `done`, and closes idle connections. */
   close(): void;
 }>;
@@ -34,30 +34,30 @@ export function createHttpSender(clock: Clock, remoteTargets = false): HttpSende
   const agents = sendingAgents(remoteTargets);
   const aborts = new Set<() => void>();
 
-  const open = ({ url, method, headers, body }: Outgoing): ClientRequest => {
+  const openRequest = ({ url, method, headers, body }: OutgoingRequest): ClientRequest => {
     const target = new URL(url);
-    const refused = remoteTargets ? undefined : remoteTarget(target);
-    if (refused !== undefined) throw new Error(refused);
-    const secure = target.protocol === 'https:';
+    const blockReason = remoteTargets ? undefined : checkRemoteTarget(target);
+    if (blockReason !== undefined) throw new Error(blockReason);
+    const isHttps = target.protocol === 'https:';
     // Content-Length is always set if the method allows a body. Otherwise Node would choose the framing by method.
-    const length = body.length > 0 || method === 'POST' || method === 'PUT' || method === 'PATCH';
-    const all = length ? { ...headers, 'Content-Length': String(body.length) } : headers;
-    const options = { method, headers: all, agent: secure ? agents['https:'] : agents['http:'] };
-    return secure ? httpsRequest(target, options) : httpRequest(target, options);
+    const needsContentLength = body.length > 0 || method === 'POST' || method === 'PUT' || method === 'PATCH';
+    const allHeaders = needsContentLength ? { ...headers, 'Content-Length': String(body.length) } : headers;
+    const options = { method, headers: allHeaders, agent: isHttps ? agents['https:'] : agents['http:'] };
+    return isHttps ? httpsRequest(target, options) : httpRequest(target, options);
   };
 
   return {
     send(outgoing, done) {
       let request: ClientRequest;
       try {
-        request = open(outgoing);
+        request = openRequest(outgoing);
       } catch (error) {
-        const outcome: Outcome = { kind: 'unreachable', error: messageOf(error) };
+        const outcome: AttemptOutcome = { kind: 'unreachable', error: messageOf(error) };
         queueMicrotask(() => done(outcome));
         return;
       }
       let settled = false;
-      const settle = (outcome: Outcome | undefined): void => {
+      const settle = (outcome: AttemptOutcome | undefined): void => {
         if (settled) return;
         settled = true;
         cancelDeadline();

@@ -9,24 +9,24 @@
  */
 import { systemClock, type Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
-import { outgoing } from '../faults/outgoing.ts';
-import { restartable } from '../faults/restart.ts';
+import { createOutgoingFaults } from '../faults/outgoing.ts';
+import { makeRestartable } from '../faults/restart.ts';
 import { rpcFaults } from '../faults/rpc.ts';
 import { serve, type RunningServer } from '../edge/grpc-server.ts';
-import { type CallerNow, iamMethods, type IamPorts } from '../iam/methods.ts';
+import { type GetCaller, iamMethods, type IamPorts } from '../iam/methods.ts';
 import { createPolicies } from '../iam/policies.ts';
 import type { Identity } from '../identity.ts';
 import { unary } from '../edge/unary.ts';
 import type { AppEngineLocator } from './attempt.ts';
 import { createHttpSender } from './http-sender.ts';
-import type { Outcome } from './outcome.ts';
-import { tasksLook, type TasksLook } from './look.ts';
+import type { AttemptOutcome } from './outcome.ts';
+import { createTasksInspector, type TasksLook } from './look.ts';
 import { cloudTasksDefinition } from '../edge/protos.ts';
-import { checkedMethods } from './permissions.ts';
+import { withPermissionChecks } from './permissions.ts';
 import { findQueue, queueMethods } from './queue-methods.ts';
 import type { QueueConfig } from './queue-config.ts';
-import { type CloudTasksStats, sumOf } from './queue-stats.ts';
-import { createQueue, type Queue, type QueuePast } from './queue.ts';
+import { type CloudTasksStats, totalStats } from './queue-stats.ts';
+import { createQueue, type Queue, type QueueHistory } from './queue.ts';
 import { createRememberedNames } from './remembered-names.ts';
 import { savedTasks } from './saved.ts';
 import { taskMethods } from './task-methods.ts';
@@ -54,7 +54,7 @@ export type CloudTasksOptions = Readonly<{
   /** The fault injector. */
   faults?: Faults;
   /** Returns the caller whose IAM permissions are checked for every call, as in the Pub/Sub server. */
-  caller?: CallerNow;
+  caller?: GetCaller;
   /** Allows dispatches to other machines. Default: false, which makes such attempts fail. */
   remoteTargets?: boolean;
   /** Receives a line for each failed attempt and each task that is deleted without success. */
@@ -118,14 +118,14 @@ export type RunningCloudTasks = RunningServer &
  */
 export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<RunningCloudTasks> {
   const { clock = systemClock(), port = 0, log = () => undefined } = options;
-  const maxTaskBytes = inRange('maxTaskBytes', options.maxTaskBytes ?? 1_048_569, 1, 2 ** 25);
-  const taskNamesMs = inRange(
+  const maxTaskBytes = checkRange('maxTaskBytes', options.maxTaskBytes ?? 1_048_569, 1, 2 ** 25);
+  const taskNamesMs = checkRange(
     'rememberTaskNamesForMs',
     options.rememberTaskNamesForMs ?? HOUR_MS,
     0,
     24 * HOUR_MS,
   );
-  const queueNamesMs = inRange(
+  const queueNamesMs = checkRange(
     'rememberQueueNamesForMs',
     options.rememberQueueNamesForMs ?? 168 * HOUR_MS,
     0,
@@ -137,7 +137,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
   const queues = new Map<string, Queue>();
   const onWire = new Set<AttemptRecord>();
   const { appEngine, identity, faults } = options;
-  const requests = outgoing<Outcome>({
+  const requests = createOutgoingFaults<AttemptOutcome>({
     faults,
     clock,
     service: 'tasks',
@@ -147,7 +147,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
   });
   const ports = { clock, log, sender, requests, appEngine, identity, onWire };
   const deletedNames = createRememberedNames(clock, queueNamesMs);
-  const open = (config: QueueConfig, past?: QueuePast): Queue =>
+  const open = (config: QueueConfig, past?: QueueHistory): Queue =>
     createQueue(ports, config, createRememberedNames(clock, taskNamesMs), past);
   let sequence = 0;
   const nextSequence = (): number => ++sequence;
@@ -173,7 +173,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
     resource: (name) => ({ collection: 'queues', holder: findQueue(queues, name) }),
     caller: options.caller ?? (() => undefined),
   };
-  const methods = checkedMethods(iam, {
+  const methods = withPermissionChecks(iam, {
     ...queueMethods({ clock, queues, deletedNames, open }),
     ...taskMethods({
       clock,
@@ -191,7 +191,7 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
   });
 
   const inFlight = (): number => onWire.size + requests.beyond();
-  const restarts = restartable(faults, 'tasks', clock, server, state, log);
+  const restarts = makeRestartable(faults, 'tasks', clock, server, state, log);
   return {
     ...server,
     save: restarts.save,
@@ -204,14 +204,14 @@ export async function startCloudTasks(options: CloudTasksOptions = {}): Promise<
       dropRequests();
       await server.close();
     },
-    stats: () => ({ ...sumOf([...queues.values()]), inFlight: inFlight() }),
+    stats: () => ({ ...totalStats([...queues.values()]), inFlight: inFlight() }),
     inFlight,
     underWay: inFlight,
-    look: tasksLook(queues),
+    look: createTasksInspector(queues),
   };
 }
 
-function inRange(name: string, value: number, min: number, max: number): number {
+function checkRange(name: string, value: number, min: number, max: number): number {
   if (value >= min && value <= max) return value;
   throw new RangeError(`${name} is ${value}: accepted are ${min} to ${max}`);
 }

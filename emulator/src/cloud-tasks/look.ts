@@ -1,10 +1,10 @@
 /** A read-only view of the queues and tasks for Desk. Reading it does not count as a client call. */
-import { firstOf } from '../first-of.ts';
+import { takeFirstSorted } from '../first-of.ts';
 import type { Queue } from './queue.ts';
 import type { QueueStats } from './queue-stats.ts';
 import type { Task } from './task.ts';
 
-type QueueLook = Readonly<{
+type QueueView = Readonly<{
   name: string;
   isPaused: boolean;
   retry: Queue['config']['retry'];
@@ -29,13 +29,13 @@ export type TaskLook = Readonly<{
 }>;
 
 export type TasksLook = Readonly<{
-  queues(): readonly QueueLook[];
+  queues(): readonly QueueView[];
   /** Returns up to `limit` tasks from all queues, earliest due time first. */
   tasks(limit: number): readonly TaskLook[];
 }>;
 
-export function tasksLook(queues: ReadonlyMap<string, Queue>): TasksLook {
-  function* all(): Iterable<Readonly<{ queue: Queue; task: Task }>> {
+export function createTasksInspector(queues: ReadonlyMap<string, Queue>): TasksLook {
+  function* allTasks(): Iterable<Readonly<{ queue: Queue; task: Task }>> {
     for (const queue of queues.values()) for (const task of queue.held()) yield { queue, task };
   }
   return {
@@ -47,17 +47,19 @@ export function tasksLook(queues: ReadonlyMap<string, Queue>): TasksLook {
         stats: queue.stats(),
       })),
     tasks: (limit) =>
-      firstOf(all(), limit, (one, other) => one.task.dueMs < other.task.dueMs).map(({ queue, task }) => ({
-        name: task.name,
-        queue: queue.config.name,
-        dueMs: task.dueMs,
-        createdMs: task.createdMs,
-        method: task.target.method,
-        url: task.target.kind === 'http' ? task.target.url : task.target.relativeUri,
-        body: task.target.body,
-        dispatches: task.dispatches,
-        isInFlight: task.inFlight > 0,
-        ...(task.last?.status !== undefined && { lastStatus: task.last.status }),
-      })),
+      takeFirstSorted(allTasks(), limit, (left, right) => left.task.dueMs < right.task.dueMs).map(
+        ({ queue, task }) => ({
+          name: task.name,
+          queue: queue.config.name,
+          dueMs: task.dueMs,
+          createdMs: task.createdMs,
+          method: task.target.method,
+          url: task.target.kind === 'http' ? task.target.url : task.target.relativeUri,
+          body: task.target.body,
+          dispatches: task.dispatches,
+          isInFlight: task.inFlight > 0,
+          ...(task.last?.status !== undefined && { lastStatus: task.last.status }),
+        }),
+      ),
   };
 }

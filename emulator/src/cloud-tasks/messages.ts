@@ -50,8 +50,8 @@ export type QueueMessage = Readonly<{
   stackdriverLoggingConfig: Maybe<Readonly<{ samplingRatio: number }>>;
 }>;
 
-export type ByName = Readonly<{ name: string }>;
-export type ViewOfName = Readonly<{ name: string; responseView: string }>;
+export type NameRequest = Readonly<{ name: string }>;
+export type NameAndViewRequest = Readonly<{ name: string; responseView: string }>;
 export type CreateQueueRequest = Readonly<{ parent: string; queue: Maybe<QueueMessage> }>;
 /** Paths are in snake case, as in `rate_limits.max_dispatches_per_second`. */
 export type UpdateQueueRequest = Readonly<{
@@ -77,7 +77,7 @@ const MIN_SECONDS = -62_135_596_800;
 const MAX_SECONDS = 253_402_300_799;
 
 /** Returns seconds and nanoseconds since the epoch. Throws INVALID_ARGUMENT if the timestamp is out of range. */
-export function checkedTimestamp(time: Timestamp, field: string): { seconds: number; nanos: number } {
+export function parseTimestamp(time: Timestamp, field: string): { seconds: number; nanos: number } {
   const seconds = Number(time.seconds);
   const inRange = seconds >= MIN_SECONDS && seconds <= MAX_SECONDS && time.nanos >= 0 && time.nanos < 1e9;
   if (inRange) return { seconds, nanos: time.nanos };
@@ -89,7 +89,7 @@ export function checkedTimestamp(time: Timestamp, field: string): { seconds: num
 /**
  * Returns the duration in milliseconds, possibly fractional. Throws INVALID_ARGUMENT if it is negative or malformed.
  */
-export function checkedDuration(duration: Duration, field: string): number {
+export function parseDurationMs(duration: Duration, field: string): number {
   const seconds = Number(duration.seconds);
   const valid = seconds >= 0 && seconds <= 315_576_000_000 && duration.nanos >= 0 && duration.nanos < 1e9;
   if (valid) return seconds * 1000 + duration.nanos / 1e6;

@@ -1,5 +1,5 @@
 /** Validates Cloud Tasks resource names, and rejects invalid ones with the real service's error messages. */
-import { badName, badParent, badTaskId } from './words.ts';
+import { invalidNameError, invalidParentError, invalidTaskIdError } from './words.ts';
 
 /** The allowed characters and lengths come from the API reference for Queue.name and Task.name. */
 const LOCATION = String.raw`projects/[A-Za-z0-9:.-]+/locations/[A-Za-z0-9-]+`;
@@ -9,12 +9,12 @@ const TASK_ID = /^[A-Za-z0-9_-]{1,500}$/;
 
 export function checkLocationName(parent: string): void {
   if (LOCATION_NAME.test(parent)) return;
-  throw badParent();
+  throw invalidParentError();
 }
 
 export function checkQueueName(name: string): void {
   if (QUEUE_NAME.test(name)) return;
-  throw badName('queue');
+  throw invalidNameError('queue');
 }
 
 /** Splits a task name into its queue and ID. Throws INVALID_ARGUMENT if the name is invalid. */
@@ -22,10 +22,10 @@ export function parseTaskName(name: string): { queue: string; id: string } {
   // Splits by position, because a queue may itself be named "tasks".
   const [, queue = '', id = ''] = /^((?:[^/]+\/){5}[^/]+)\/tasks\/(.*)$/s.exec(name) ?? [];
   if (!QUEUE_NAME.test(queue)) {
-    throw badName('task');
+    throw invalidNameError('task');
   }
   if (TASK_ID.test(id)) return { queue, id };
-  throw badTaskId(id);
+  throw invalidTaskIdError(id);
 }
 
 export const lastSegment = (name: string): string => name.slice(name.lastIndexOf('/') + 1);

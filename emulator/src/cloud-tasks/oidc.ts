@@ -19,7 +19,7 @@ export type OidcToken = Readonly<{
 const SERVICE_ACCOUNT = /^[a-z0-9][a-z0-9.:-]*@(?:[a-z0-9-]+\.)+gserviceaccount\.com$/;
 
 /** Throws INVALID_ARGUMENT if the address is missing or is not a service account. */
-export function checkedOidcToken({ serviceAccountEmail, audience }: OidcToken): OidcToken {
+export function validateOidcToken({ serviceAccountEmail, audience }: OidcToken): OidcToken {
   if (SERVICE_ACCOUNT.test(serviceAccountEmail)) return { serviceAccountEmail, audience };
   throw invalidArgument(
     serviceAccountEmail === ''
@@ -35,6 +35,6 @@ export function checkedOidcToken({ serviceAccountEmail, audience }: OidcToken): 
  */
 export function withToken(headers: Headers, oidc: OidcToken, url: string, identity: Identity): Headers {
   const token = identity.token({ audience: oidc.audience || url, email: oidc.serviceAccountEmail });
-  const others = Object.entries(headers).filter(([name]) => name.toLowerCase() !== 'authorization');
-  return { ...Object.fromEntries(others), Authorization: `Bearer ${token}` };
+  const otherHeaders = Object.entries(headers).filter(([name]) => name.toLowerCase() !== 'authorization');
+  return { ...Object.fromEntries(otherHeaders), Authorization: `Bearer ${token}` };
 }

@@ -4,7 +4,7 @@
 import { status } from '@grpc/grpc-js';
 import type { TargetKind } from './headers.ts';
 
-export type Outcome =
+export type AttemptOutcome =
   | Readonly<{
       kind: 'response';
       status: number;
@@ -15,14 +15,14 @@ export type Outcome =
   | Readonly<{ kind: 'unreachable'; error: string }>;
 
 /** Any 2xx is success; everything else is a failure, redirects included (they are not followed). */
-export const isSuccess = (outcome: Outcome): boolean =>
+export const isSuccess = (outcome: AttemptOutcome): boolean =>
   outcome.kind === 'response' && outcome.status >= 200 && outcome.status <= 299;
 
 /**
  * Whether the attempt counts toward ExecutionCount. Every App Engine response counts, but an HTTP target's 5xx does
  * not.
  */
-export function countsAsExecution(kind: TargetKind, outcome: Outcome): boolean {
+export function countsAsExecution(kind: TargetKind, outcome: AttemptOutcome): boolean {
   return outcome.kind === 'response' && (kind === 'appEngine' || outcome.status < 500);
 }
 
@@ -30,7 +30,10 @@ export function countsAsExecution(kind: TargetKind, outcome: Outcome): boolean {
  * Returns the next attempt's PreviousResponse and RetryReason. The timeout values were recorded from the real service.
  * No recording exists for an unreachable target, so App Engine uses its timeout values and HTTP uses 503 (UNAVAILABLE).
  */
-export function previousOf(kind: TargetKind, outcome: Outcome): { response: number; reason: string } {
+export function previousAttemptOf(
+  kind: TargetKind,
+  outcome: AttemptOutcome,
+): { response: number; reason: string } {
   if (outcome.kind === 'response') {
     return { response: outcome.status, reason: kind === 'appEngine' ? 'App Error' : '' };
   }
@@ -45,12 +48,12 @@ export function previousOf(kind: TargetKind, outcome: Outcome): { response: numb
  * "If the worker returns 429 or 503 … the retry specified in the Retry-After HTTP response header is considered" (API
  * reference, HttpRequest). The reference has no such rule for App Engine targets.
  */
-export function retryAfterMs(kind: TargetKind, outcome: Outcome, now: number): number | undefined {
+export function retryAfterMs(kind: TargetKind, outcome: AttemptOutcome, now: number): number | undefined {
   if (kind !== 'http' || outcome.kind !== 'response') return undefined;
   const { retryAfter } = outcome;
   if (retryAfter === undefined || (outcome.status !== 429 && outcome.status !== 503)) return undefined;
-  const at = /^\d+$/.test(retryAfter) ? now + Number(retryAfter) * 1_000 : Date.parse(retryAfter);
-  return Number.isNaN(at) ? undefined : at;
+  const retryAtMs = /^\d+$/.test(retryAfter) ? now + Number(retryAfter) * 1_000 : Date.parse(retryAfter);
+  return Number.isNaN(retryAtMs) ? undefined : retryAtMs;
 }
 
 /** The HTTP statuses that have a google.rpc.Code. Any other failure maps to UNKNOWN. */
@@ -69,7 +72,7 @@ const CODE_OF_STATUS: Readonly<Record<number, number>> = {
 };
 
 /** Returns the google.rpc.Status for Attempt.response_status. */
-export function statusOf(outcome: Outcome): { code: number; message: string } {
+export function statusOf(outcome: AttemptOutcome): { code: number; message: string } {
   if (outcome.kind === 'timeout') {
     return { code: status.DEADLINE_EXCEEDED, message: 'no response before the dispatch deadline' };
   }
@@ -78,6 +81,6 @@ export function statusOf(outcome: Outcome): { code: number; message: string } {
   return { code, message: `HTTP status code ${outcome.status}` };
 }
 
-export function describeOutcome(outcome: Outcome): string {
+export function describeOutcome(outcome: AttemptOutcome): string {
   return statusOf(outcome).message;
 }

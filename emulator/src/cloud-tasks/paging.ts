@@ -9,7 +9,7 @@ export type Page<T> = Readonly<{ items: readonly T[]; nextPageToken: string }>;
 export type PageRequest = Readonly<{ pageSize: number; pageToken: string; filter?: string }>;
 
 /** "The page token is valid for only 2 hours" (API reference, ListTasksRequest.page_token). */
-const TOKEN_LIFE_MS = 2 * 3_600_000;
+const TOKEN_TTL_MS = 2 * 3_600_000;
 
 /**
  * `items` must be filtered and sorted by ascending `keyOf`, and `now` is in milliseconds. A page size of 0 or above
@@ -25,13 +25,13 @@ export function pageOf<T>(
 ): Page<T> {
   if (request.pageSize < 0) throw invalidArgument(`The page size ${request.pageSize} must not be negative.`);
   const size = Math.min(request.pageSize || limits.maxSize, limits.maxSize);
-  const after = request.pageToken === '' ? undefined : readToken(request, now);
+  const afterKey = request.pageToken === '' ? undefined : readToken(request, now);
   const page: T[] = [];
   let bytes = 0;
   for (const item of items) {
     const key = keyOf(item);
-    if (after !== undefined && typeof after !== typeof key) throw foreignToken(request.pageToken);
-    if (after !== undefined && key <= after) continue;
+    if (afterKey !== undefined && typeof afterKey !== typeof key) throw invalidTokenError(request.pageToken);
+    if (afterKey !== undefined && key <= afterKey) continue;
     bytes += limits.bytesOf(item);
     const last = page.at(-1);
     if (last !== undefined && (page.length === size || bytes > limits.maxBytes)) {
@@ -47,19 +47,19 @@ type Token = readonly [key: string | number, madeMs: number, filter: string];
 const writeToken = (token: Token): string => Buffer.from(JSON.stringify(token)).toString('base64url');
 
 function readToken({ pageToken, filter = '' }: PageRequest, now: number): string | number {
-  const [key, madeMs, madeFor] = parsedToken(pageToken);
-  if ((typeof key !== 'string' && typeof key !== 'number') || typeof madeMs !== 'number') {
-    throw foreignToken(pageToken);
+  const [key, createdMs, tokenFilter] = parseToken(pageToken);
+  if ((typeof key !== 'string' && typeof key !== 'number') || typeof createdMs !== 'number') {
+    throw invalidTokenError(pageToken);
   }
-  if (now - madeMs > TOKEN_LIFE_MS) {
+  if (now - createdMs > TOKEN_TTL_MS) {
     throw invalidArgument(`The page token ${JSON.stringify(pageToken)} is older than two hours.`);
   }
   // "It is an error to switch the value of the filter while iterating through pages" (API reference).
-  if (filter !== madeFor) throw invalidArgument('The filter is not that of the page before.');
+  if (filter !== tokenFilter) throw invalidArgument('The filter is not that of the page before.');
   return key;
 }
 
-function parsedToken(token: string): readonly unknown[] {
+function parseToken(token: string): readonly unknown[] {
   try {
     const parsed: unknown = JSON.parse(Buffer.from(token, 'base64url').toString());
     return Array.isArray(parsed) ? parsed : [];
@@ -68,5 +68,5 @@ function parsedToken(token: string): readonly unknown[] {
   }
 }
 
-const foreignToken = (token: string): StatusError =>
+const invalidTokenError = (token: string): StatusError =>
   invalidArgument(`The page token ${JSON.stringify(token)} is not one of this list.`);

@@ -3,9 +3,9 @@
  * unsupported setting is rejected instead of being ignored.
  */
 import { unimplemented } from '../edge/status.ts';
-import { checkedDuration, durationOfMs, timestampOfMs, type QueueMessage, type Routing } from './messages.ts';
+import { parseDurationMs, durationOfMs, timestampOfMs, type QueueMessage, type Routing } from './messages.ts';
 import type { RetryConfig } from './retry.ts';
-import { tooHigh, tooLow } from './words.ts';
+import { aboveRangeError, belowRangeError } from './words.ts';
 
 type RateLimits = Readonly<{
   maxDispatchesPerSecond: number;
@@ -22,7 +22,7 @@ export type QueueConfig = Readonly<{
 }>;
 
 /** The values that `gcloud tasks queues describe` shows for a queue created without settings. */
-const DEFAULT = {
+const QUEUE_DEFAULTS = {
   maxDispatchesPerSecond: 500,
   maxConcurrentDispatches: 1000,
   maxAttempts: 100,
@@ -61,12 +61,12 @@ export function defaultQueueConfig(name: string): QueueConfig {
 }
 
 function parseRateLimits(limits: QueueMessage['rateLimits']): RateLimits {
-  const perSecond = limits?.maxDispatchesPerSecond || DEFAULT.maxDispatchesPerSecond;
-  const concurrent = limits?.maxConcurrentDispatches || DEFAULT.maxConcurrentDispatches;
-  if (perSecond < 0) throw tooLow('RateLimits.maxDispatchesPerSecond');
-  if (perSecond > MAX_DISPATCHES_PER_SECOND) throw tooHigh('RateLimits.maxDispatchesPerSecond');
-  if (concurrent < 0) throw tooLow('RateLimits.maxConcurrentDispatches');
-  if (concurrent > MAX_CONCURRENT_DISPATCHES) throw tooHigh('RateLimits.maxConcurrentDispatches');
+  const perSecond = limits?.maxDispatchesPerSecond || QUEUE_DEFAULTS.maxDispatchesPerSecond;
+  const concurrent = limits?.maxConcurrentDispatches || QUEUE_DEFAULTS.maxConcurrentDispatches;
+  if (perSecond < 0) throw belowRangeError('RateLimits.maxDispatchesPerSecond');
+  if (perSecond > MAX_DISPATCHES_PER_SECOND) throw aboveRangeError('RateLimits.maxDispatchesPerSecond');
+  if (concurrent < 0) throw belowRangeError('RateLimits.maxConcurrentDispatches');
+  if (concurrent > MAX_CONCURRENT_DISPATCHES) throw aboveRangeError('RateLimits.maxConcurrentDispatches');
   return {
     maxDispatchesPerSecond: perSecond,
     // The service computes the burst size. Real queues show 100 at 500 per second, and 10 at 1 per second.
@@ -76,25 +76,25 @@ function parseRateLimits(limits: QueueMessage['rateLimits']): RateLimits {
 }
 
 function parseRetry(config: QueueMessage['retryConfig']): RetryConfig {
-  const milliseconds = (
+  const readDurationMs = (
     field: 'minBackoff' | 'maxBackoff' | 'maxRetryDuration',
-    unspecified: number,
+    defaultMs: number,
   ): number => {
-    const given = config?.[field];
-    if (given == null) return unspecified;
-    if (Number(given.seconds) < 0 || given.nanos < 0) throw tooLow(`RetryConfig.${field}`);
-    return wholeSeconds(checkedDuration(given, `RetryConfig.${field}`)) || unspecified;
+    const duration = config?.[field];
+    if (duration == null) return defaultMs;
+    if (Number(duration.seconds) < 0 || duration.nanos < 0) throw belowRangeError(`RetryConfig.${field}`);
+    return truncateToSeconds(parseDurationMs(duration, `RetryConfig.${field}`)) || defaultMs;
   };
   const retry: RetryConfig = {
-    maxAttempts: config?.maxAttempts || DEFAULT.maxAttempts,
-    maxRetryDurationMs: milliseconds('maxRetryDuration', 0),
-    minBackoffMs: milliseconds('minBackoff', DEFAULT.minBackoffMs),
-    maxBackoffMs: milliseconds('maxBackoff', DEFAULT.maxBackoffMs),
-    maxDoublings: config?.maxDoublings || DEFAULT.maxDoublings,
+    maxAttempts: config?.maxAttempts || QUEUE_DEFAULTS.maxAttempts,
+    maxRetryDurationMs: readDurationMs('maxRetryDuration', 0),
+    minBackoffMs: readDurationMs('minBackoff', QUEUE_DEFAULTS.minBackoffMs),
+    maxBackoffMs: readDurationMs('maxBackoff', QUEUE_DEFAULTS.maxBackoffMs),
+    maxDoublings: config?.maxDoublings || QUEUE_DEFAULTS.maxDoublings,
   };
-  if (retry.maxAttempts < -1) throw tooLow('RetryConfig.maxAttempts');
-  if (retry.maxDoublings < 0) throw tooLow('RetryConfig.maxDoublings');
-  if (retry.minBackoffMs > retry.maxBackoffMs) throw tooHigh('RetryConfig.minBackoff');
+  if (retry.maxAttempts < -1) throw belowRangeError('RetryConfig.maxAttempts');
+  if (retry.maxDoublings < 0) throw belowRangeError('RetryConfig.maxDoublings');
+  if (retry.minBackoffMs > retry.maxBackoffMs) throw aboveRangeError('RetryConfig.minBackoff');
   return retry;
 }
 
@@ -102,7 +102,7 @@ function parseRetry(config: QueueMessage['retryConfig']): RetryConfig {
  * Durations "will be truncated to the nearest second" (API reference, RetryConfig). Values below one second are kept,
  * because the service's default minimum backoff is 0.1 s.
  */
-const wholeSeconds = (ms: number): number => (ms < 1000 ? ms : Math.floor(ms / 1000) * 1000);
+const truncateToSeconds = (ms: number): number => (ms < 1000 ? ms : Math.floor(ms / 1000) * 1000);
 
 /** Converts the settings back to a request message. */
 export function configToMessage({ name, routingOverride, rateLimits, retry }: QueueConfig): QueueMessage {

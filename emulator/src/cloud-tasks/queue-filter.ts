@@ -31,40 +31,40 @@ export function queueFilter(text: string): QueueFilter {
     if (other === 'OR' || other?.startsWith('(')) {
       throw unimplemented(`ListQueuesRequest.filter: this server knows no ${JSON.stringify(other)}.`);
     }
-    if (other !== undefined) throw refused(`${JSON.stringify(other)} is no condition`);
+    if (other !== undefined) throw filterError(`${JSON.stringify(other)} is no condition`);
     const value = quoted ?? bare;
     const condition = { negated: negated !== undefined, operator, value, ...fieldOf(field) };
     // Rejects a value of the wrong type now, even if there are no queues to compare.
-    if (value !== '*') comparable(condition.kind, value, field);
+    if (value !== '*') toComparable(condition.kind, value, field);
     conditions.push(condition);
   }
   return (queue) => {
     const json = toJson(tasksType('Queue'), queue);
     return conditions.every(
-      (condition) => holds(condition, valueAt(json, condition.path)) !== condition.negated,
+      (condition) => matchesCondition(condition, valueAt(json, condition.path)) !== condition.negated,
     );
   };
 }
 
 function fieldOf(name: string): Pick<Condition, 'kind' | 'path'> {
   const field = fieldAt(tasksType('Queue'), name);
-  if (field === undefined) throw refused(`a queue has no field ${name}`);
+  if (field === undefined) throw filterError(`a queue has no field ${name}`);
   return { kind: kindOf(field), path: camelCase(name).split('.') };
 }
 
 function valueAt(json: unknown, path: readonly string[]): unknown {
   return path.reduce<unknown>(
-    (at, part) => (at as Readonly<Record<string, unknown>> | undefined)?.[part],
+    (node, part) => (node as Readonly<Record<string, unknown>> | undefined)?.[part],
     json,
   );
 }
 
-function holds({ kind, operator, value }: Condition, found: unknown): boolean {
-  if (value === '*' && (operator === ':' || operator === '=')) return found !== undefined;
+function matchesCondition({ kind, operator, value }: Condition, fieldValue: unknown): boolean {
+  if (value === '*' && (operator === ':' || operator === '=')) return fieldValue !== undefined;
   // JSON omits a numeric field that is 0.
-  const given = found ?? (kind === 'int32' || kind === 'double' ? 0 : undefined);
-  if (typeof given !== 'string' && typeof given !== 'number') return operator === '!=';
-  const [left, right] = [comparable(kind, String(given)), comparable(kind, value)];
+  const actual = fieldValue ?? (kind === 'int32' || kind === 'double' ? 0 : undefined);
+  if (typeof actual !== 'string' && typeof actual !== 'number') return operator === '!=';
+  const [left, right] = [toComparable(kind, String(actual)), toComparable(kind, value)];
   switch (operator) {
     case '<':
       return left < right;
@@ -84,11 +84,11 @@ function holds({ kind, operator, value }: Condition, found: unknown): boolean {
 }
 
 /** Strings are compared case-insensitively, as in Cloud Logging. */
-function comparable(kind: string, text: string, field = ''): number | string {
+function toComparable(kind: string, text: string, field = ''): number | string {
   if (kind === 'string' || kind === 'enum') return text.toLowerCase();
   const number = numberOf(kind, text);
   if (number === undefined || Number.isNaN(number)) {
-    throw refused(`${JSON.stringify(text)} cannot be compared with ${field}`);
+    throw filterError(`${JSON.stringify(text)} cannot be compared with ${field}`);
   }
   return number;
 }
@@ -100,4 +100,4 @@ function numberOf(kind: string, text: string): number | undefined {
   return duration && Number(duration.seconds) + duration.nanos / 1e9;
 }
 
-const refused = (why: string): Error => invalidArgument(`ListQueuesRequest.filter: ${why}.`);
+const filterError = (reason: string): Error => invalidArgument(`ListQueuesRequest.filter: ${reason}.`);

@@ -5,15 +5,15 @@
 import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
-import type { ByName, CreateQueueRequest, ListQueuesRequest, UpdateQueueRequest } from './messages.ts';
+import type { NameRequest, CreateQueueRequest, ListQueuesRequest, UpdateQueueRequest } from './messages.ts';
 import { checkLocationName, checkQueueName } from './names.ts';
 import { pageOf } from './paging.ts';
 import { defaultQueueConfig, parseQueueConfig, type QueueConfig } from './queue-config.ts';
 import { queueFilter } from './queue-filter.ts';
-import { updatedConfig } from './queue-update.ts';
+import { applyUpdateMask } from './queue-update.ts';
 import type { Queue } from './queue.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { outsideParent } from './words.ts';
+import { outsideParentError } from './words.ts';
 
 /** Maximum page size (API reference, ListQueuesRequest.page_size). */
 const MAX_PAGE_SIZE = 9800;
@@ -47,7 +47,7 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       if (queue == null) throw invalidArgument('CreateQueueRequest.queue is required.');
       checkQueueName(queue.name);
       if (!queue.name.startsWith(`${parent}/queues/`)) {
-        throw outsideParent(queue.name, parent);
+        throw outsideParentError(queue.name, parent);
       }
       const config = parseQueueConfig(queue);
       if (queues.has(queue.name)) throw new StatusError(status.ALREADY_EXISTS, 'Queue already exists');
@@ -61,23 +61,23 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       const paths = updateMask?.paths ?? [];
       const queue = queues.get(message.name);
       if (queue !== undefined) {
-        queue.reconfigure(updatedConfig(queue.config, message, paths));
+        queue.reconfigure(applyUpdateMask(queue.config, message, paths));
         return queue.toMessage();
       }
       if (paths.length === 0) return add(parseQueueConfig(message));
-      return add(updatedConfig(defaultQueueConfig(message.name), message, paths));
+      return add(applyUpdateMask(defaultQueueConfig(message.name), message, paths));
     },
 
-    getQueue: ({ name }: ByName): object => find(name).toMessage(),
+    getQueue: ({ name }: NameRequest): object => find(name).toMessage(),
 
     /** Lists queues in lexicographical order, as the API reference specifies. */
     listQueues(request: ListQueuesRequest): object {
       checkLocationName(request.parent);
       const matches = queueFilter(request.filter);
       const names = [...queues.keys()].filter((name) => name.startsWith(`${request.parent}/queues/`)).sort();
-      const shown = names.map((name) => ({ name, message: find(name).toMessage() }));
+      const queueMessages = names.map((name) => ({ name, message: find(name).toMessage() }));
       const { items, nextPageToken } = pageOf(
-        shown.filter(({ message }) => matches(message)),
+        queueMessages.filter(({ message }) => matches(message)),
         ({ name }) => name,
         request,
         { maxSize: MAX_PAGE_SIZE, maxBytes: Number.POSITIVE_INFINITY, bytesOf: () => 0 },
@@ -86,7 +86,7 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       return { queues: items.map(({ message }) => message), nextPageToken };
     },
 
-    deleteQueue({ name }: ByName): object {
+    deleteQueue({ name }: NameRequest): object {
       checkQueueName(name);
       const queue = queues.get(name);
       if (queue === undefined) throw notFound('Requested entity was not found.');
@@ -96,19 +96,19 @@ export function queueMethods({ clock, queues, deletedNames, open }: QueueMethodP
       return {};
     },
 
-    purgeQueue({ name }: ByName): object {
+    purgeQueue({ name }: NameRequest): object {
       const queue = find(name);
       queue.purge();
       return queue.toMessage();
     },
 
-    pauseQueue({ name }: ByName): object {
+    pauseQueue({ name }: NameRequest): object {
       const queue = find(name);
       queue.setPaused(true);
       return queue.toMessage();
     },
 
-    resumeQueue({ name }: ByName): object {
+    resumeQueue({ name }: NameRequest): object {
       const queue = find(name);
       queue.setPaused(false);
       return queue.toMessage();

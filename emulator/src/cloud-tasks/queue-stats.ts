@@ -18,11 +18,11 @@ export type QueueStats = Readonly<{
 
 export type CloudTasksStats = QueueStats & Readonly<{ queues: number }>;
 
-export function sumOf(queues: readonly Readonly<{ stats(): QueueStats }>[]): CloudTasksStats {
-  const all = queues.map((queue) => queue.stats());
+export function totalStats(queues: readonly Readonly<{ stats(): QueueStats }>[]): CloudTasksStats {
+  const queueStats = queues.map((queue) => queue.stats());
   const sum = (pick: (stats: QueueStats) => number): number =>
-    all.reduce((total, stats) => total + pick(stats), 0);
-  const due = all.flatMap(({ nextDueMs }) => nextDueMs ?? []);
+    queueStats.reduce((total, stats) => total + pick(stats), 0);
+  const dueTimes = queueStats.flatMap(({ nextDueMs }) => nextDueMs ?? []);
   return {
     queues: queues.length,
     pending: sum((stats) => stats.pending),
@@ -30,6 +30,6 @@ export function sumOf(queues: readonly Readonly<{ stats(): QueueStats }>[]): Clo
     dispatched: sum((stats) => stats.dispatched),
     succeeded: sum((stats) => stats.succeeded),
     givenUp: sum((stats) => stats.givenUp),
-    nextDueMs: due.length > 0 ? Math.min(...due) : undefined,
+    nextDueMs: dueTimes.length > 0 ? Math.min(...dueTimes) : undefined,
   };
 }

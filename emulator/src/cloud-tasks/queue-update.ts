@@ -6,10 +6,10 @@ import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { QueueMessage } from './messages.ts';
 import { configToMessage, parseQueueConfig, type QueueConfig } from './queue-config.ts';
 
-type Part = 'rateLimits' | 'retryConfig' | 'appEngineRoutingOverride';
+type Section = 'rateLimits' | 'retryConfig' | 'appEngineRoutingOverride';
 
 /** Maps each mask path to the section and field that it changes. A path without a field replaces the whole section. */
-const PATHS: Readonly<Record<string, readonly [part: Part, field?: string]>> = {
+const MASK_PATHS: Readonly<Record<string, readonly [part: Section, field?: string]>> = {
   rate_limits: ['rateLimits'],
   'rate_limits.max_dispatches_per_second': ['rateLimits', 'maxDispatchesPerSecond'],
   'rate_limits.max_concurrent_dispatches': ['rateLimits', 'maxConcurrentDispatches'],
@@ -35,36 +35,36 @@ const OUTPUT_ONLY = new Set([
 ]);
 
 /** The fields that the real service can update but this server cannot. */
-const NOT_HERE = /^stackdriver_logging_config(?:\.|$)/;
+const UNSUPPORTED_PATHS = /^stackdriver_logging_config(?:\.|$)/;
 
 /**
  * "If empty, then all fields will be updated" (API reference, UpdateQueueRequest.update_mask). A masked field that is
  * unset gets its default, as at creation. Throws INVALID_ARGUMENT or UNIMPLEMENTED.
  */
-export function updatedConfig(
+export function applyUpdateMask(
   current: QueueConfig,
   message: QueueMessage,
   paths: readonly string[],
 ): QueueConfig {
   if (paths.length === 0) return parseQueueConfig(message);
   let merged = configToMessage(current);
-  for (const path of paths) merged = { ...merged, ...changed(merged, message, path) };
+  for (const path of paths) merged = { ...merged, ...patchForPath(merged, message, path) };
   return parseQueueConfig(merged);
 }
 
-function changed(merged: QueueMessage, message: QueueMessage, path: string): Partial<QueueMessage> {
-  if (NOT_HERE.test(path)) throw refusal(path);
+function patchForPath(merged: QueueMessage, message: QueueMessage, path: string): Partial<QueueMessage> {
+  if (UNSUPPORTED_PATHS.test(path)) throw unsupportedPathError(path);
   if (OUTPUT_ONLY.has(path)) return {};
-  const [part, field] = PATHS[path] ?? [];
+  const [part, field] = MASK_PATHS[path] ?? [];
   if (part === undefined) {
     throw invalidArgument(
-      `UpdateQueueRequest.updateMask: the path ${JSON.stringify(path)} cannot be updated. Accepted are ${Object.keys(PATHS).join(', ')}.`,
+      `UpdateQueueRequest.updateMask: the path ${JSON.stringify(path)} cannot be updated. Accepted are ${Object.keys(MASK_PATHS).join(', ')}.`,
     );
   }
   if (field === undefined) return { [part]: message[part] };
-  const given: Readonly<Record<string, unknown>> = message[part] ?? {};
-  return { [part]: { ...merged[part], [field]: given[field] } };
+  const requestedSection: Readonly<Record<string, unknown>> = message[part] ?? {};
+  return { [part]: { ...merged[part], [field]: requestedSection[field] } };
 }
 
-const refusal = (path: string): Error =>
+const unsupportedPathError = (path: string): Error =>
   unimplemented(`UpdateQueueRequest.updateMask: this server does not update ${path} of a queue.`);

@@ -10,13 +10,13 @@ import { createAlarm } from './alarm.ts';
 import { recordOutcome, startAttempt, type AttemptPorts } from './attempt.ts';
 import { createHeap } from '../heap.ts';
 import { type LargeMap, largeMap } from '../large-map.ts';
-import { describeOutcome, isSuccess, retryAfterMs, type Outcome } from './outcome.ts';
+import { describeOutcome, isSuccess, retryAfterMs, type AttemptOutcome } from './outcome.ts';
 import { queueToMessage, type QueueConfig } from './queue-config.ts';
 import type { QueueStats } from './queue-stats.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { backoffMs, givesUp } from './retry.ts';
-import { rerouted } from './target.ts';
-import { copyTask, endOf, expired, type AttemptRecord, type Task } from './task.ts';
+import { backoffMs, shouldGiveUp } from './retry.ts';
+import { applyRoutingOverride } from './target.ts';
+import { copyTask, expiryMsOf, expiredTasks, type AttemptRecord, type Task } from './task.ts';
 import { createTokenBucket } from './token-bucket.ts';
 
 export type QueuePorts = AttemptPorts & Readonly<{ clock: Clock; log: (line: string) => void }>;
@@ -44,19 +44,19 @@ export type Queue = Readonly<{
   /** Dispatches all due tasks that the limits allow, and sets the timer for the next task. */
   pump(): void;
   toMessage(): object;
-  past(): QueuePast;
+  past(): QueueHistory;
   stats(): QueueStats;
   close(): void;
 }>;
 
 /** The pause state and last purge time, for restoring a queue. */
-export type QueuePast = Readonly<{ paused?: boolean; purgedMs?: number | undefined }>;
+export type QueueHistory = Readonly<{ paused?: boolean; purgedMs?: number | undefined }>;
 
 export function createQueue(
   ports: QueuePorts,
   initial: QueueConfig,
-  remembered: RememberedNames,
-  past: QueuePast = {},
+  recentNames: RememberedNames,
+  past: QueueHistory = {},
 ): Queue {
   const { clock, log } = ports;
   const { maxDispatchesPerSecond, maxBurstSize } = initial.rateLimits;
@@ -86,14 +86,14 @@ export function createQueue(
   const alarm = createAlarm(clock, () => pump());
 
   // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
-  let oldestEndsMs = Number.POSITIVE_INFINITY;
+  let earliestExpiryMs = Number.POSITIVE_INFINITY;
 
   // Expiry is checked on every access instead of by a timer, because a timer would make a paused queue look busy.
   const expire = (): void => {
-    if (clock.now() < oldestEndsMs) return;
-    for (const task of expired(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
+    if (clock.now() < earliestExpiryMs) return;
+    for (const task of expiredTasks(tasks.values(), clock.now())) giveUp(task, 'is 31 days old');
     const [oldest] = tasks.values();
-    oldestEndsMs = oldest === undefined ? Number.POSITIVE_INFINITY : endOf(oldest);
+    earliestExpiryMs = oldest === undefined ? Number.POSITIVE_INFINITY : expiryMsOf(oldest);
   };
 
   const pump = (): void => {
@@ -128,40 +128,40 @@ export function createQueue(
     });
   };
 
-  const settle = (task: Task, outcome: Outcome, record: AttemptRecord, forcedAtMs?: number): void => {
+  const settle = (task: Task, outcome: AttemptOutcome, record: AttemptRecord, forcedAtMs?: number): void => {
     // The task was deleted, purged or completed by another attempt (RunTask) in the meantime.
     if (tasks.get(task.name) !== task) return;
     if (isSuccess(outcome)) {
       counts.succeeded += 1;
-      forget(task);
+      removeTask(task);
       return;
     }
     // The attempt that is still running will schedule the retry.
     if (task.inFlight > 0) return;
     const now = clock.now();
     const failure = `${describeOutcome(outcome)} at attempt ${task.dispatches}`;
-    if (givesUp(config.retry, task.dispatches, now - (task.first?.dispatchMs ?? record.dispatchMs))) {
+    if (shouldGiveUp(config.retry, task.dispatches, now - (task.first?.dispatchMs ?? record.dispatchMs))) {
       giveUp(task, `failed for the last time: ${failure}`);
       return;
     }
-    const backedOffMs = (forcedAtMs ?? now) + backoffMs(config.retry, task.dispatches);
-    const retryMs = Math.max(backedOffMs, retryAfterMs(task.target.kind, outcome, now) ?? 0);
+    const backoffEndMs = (forcedAtMs ?? now) + backoffMs(config.retry, task.dispatches);
+    const retryMs = Math.max(backoffEndMs, retryAfterMs(task.target.kind, outcome, now) ?? 0);
     log(`task ${task.name}: ${failure}, next in ${Math.max(retryMs - now, 0)} ms`);
     task.scheduleMicros = Math.floor(retryMs * 1000);
-    task.dueMs = Math.min(Math.ceil(retryMs), endOf(task));
+    task.dueMs = Math.min(Math.ceil(retryMs), expiryMsOf(task));
     waiting.add(task);
   };
 
-  const giveUp = (task: Task, why: string): void => {
+  const giveUp = (task: Task, reason: string): void => {
     counts.givenUp += 1;
-    forget(task);
-    log(`task ${task.name} ${why}; it is deleted`);
+    removeTask(task);
+    log(`task ${task.name} ${reason}; it is deleted`);
   };
 
-  const forget = (task: Task): void => {
+  const removeTask = (task: Task): void => {
     waiting.remove(task);
     tasks.delete(task.name);
-    remembered.add(task.name);
+    recentNames.add(task.name);
   };
 
   return {
@@ -173,31 +173,31 @@ export function createQueue(
       return tasks;
     },
     *held() {
-      for (const task of tasks.values()) if (clock.now() < endOf(task)) yield task;
+      for (const task of tasks.values()) if (clock.now() < expiryMsOf(task)) yield task;
     },
     snapshot() {
-      const [all, copies] = [tasks.toArray(), new Map<Task, Task>()];
+      const [snapshotTasks, copies] = [tasks.toArray(), new Map<Task, Task>()];
       const snapshot = new WeakRef(copies);
       snapshots.add(snapshot);
       return (function* () {
-        for (const task of all) yield copies.get(task) ?? task;
+        for (const task of snapshotTasks) yield copies.get(task) ?? task;
         snapshots.delete(snapshot);
       })();
     },
-    remembered,
+    remembered: recentNames,
     add(task) {
-      oldestEndsMs = Math.min(oldestEndsMs, endOf(task));
+      earliestExpiryMs = Math.min(earliestExpiryMs, expiryMsOf(task));
       tasks.set(task.name, task);
       waiting.add(task);
     },
     remove(task) {
-      forget(task);
+      removeTask(task);
       pump();
     },
     purge() {
       purgedMs = clock.now();
       waiting.clear();
-      for (const { name } of tasks.values()) remembered.add(name);
+      for (const { name } of tasks.values()) recentNames.add(name);
       tasks.clear();
       pump();
     },
@@ -205,11 +205,12 @@ export function createQueue(
       paused = value;
       pump();
     },
-    reconfigure(changed) {
-      config = changed;
+    reconfigure(newConfig) {
+      config = newConfig;
       const { maxDispatchesPerSecond: rate, maxBurstSize: burst } = config.rateLimits;
       bucket.resize(rate, burst, clock.now());
-      for (const task of tasks.values()) task.target = rerouted(task.target, config.routingOverride);
+      for (const task of tasks.values())
+        task.target = applyRoutingOverride(task.target, config.routingOverride);
       pump();
     },
     run(task) {

@@ -14,43 +14,43 @@ export type RememberedNames = Readonly<{
   clear(): void;
 }>;
 
-export function createRememberedNames(clock: Clock, forMs: number): RememberedNames {
+export function createRememberedNames(clock: Clock, retentionMs: number): RememberedNames {
   // A Map keeps insertion order and all names have the same lifetime, so the first entry expires first. The exception
   // is names restored from a server with a longer lifetime.
-  const until = new Map<string, number>();
+  const expiryByName = new Map<string, number>();
   // Caches the earliest expiry, because finding the first entry of a Map is slow after many deletions.
-  let firstEndMs = Number.POSITIVE_INFINITY;
-  const remember = (name: string, end: number): void => {
-    until.set(name, end);
-    firstEndMs = Math.min(firstEndMs, end);
+  let earliestExpiryMs = Number.POSITIVE_INFINITY;
+  const remember = (name: string, expiryMs: number): void => {
+    expiryByName.set(name, expiryMs);
+    earliestExpiryMs = Math.min(earliestExpiryMs, expiryMs);
   };
   const dropExpired = (now: number): void => {
-    if (now < firstEndMs) return;
-    firstEndMs = Number.POSITIVE_INFINITY;
-    for (const [name, end] of until) {
-      if (end > now) {
-        firstEndMs = end;
+    if (now < earliestExpiryMs) return;
+    earliestExpiryMs = Number.POSITIVE_INFINITY;
+    for (const [name, expiryMs] of expiryByName) {
+      if (expiryMs > now) {
+        earliestExpiryMs = expiryMs;
         return;
       }
-      until.delete(name);
+      expiryByName.delete(name);
     }
   };
   return {
     add(name) {
       dropExpired(clock.now());
-      until.delete(name);
-      remember(name, clock.now() + forMs);
+      expiryByName.delete(name);
+      remember(name, clock.now() + retentionMs);
     },
-    has: (name) => (until.get(name) ?? 0) > clock.now(),
+    has: (name) => (expiryByName.get(name) ?? 0) > clock.now(),
     all() {
       const now = clock.now();
       dropExpired(now);
       // Returns two parallel arrays, because allocating a pair for each of a million names would stall the servers.
-      const ends = [...until.values()];
-      const lasts = (_: unknown, i: number): boolean => (ends[i] ?? 0) > now;
-      return { names: [...until.keys()].filter(lasts), endsMs: ends.filter(lasts) };
+      const expiryTimes = [...expiryByName.values()];
+      const isUnexpired = (_: unknown, i: number): boolean => (expiryTimes[i] ?? 0) > now;
+      return { names: [...expiryByName.keys()].filter(isUnexpired), endsMs: expiryTimes.filter(isUnexpired) };
     },
     restore: remember,
-    clear: () => until.clear(),
+    clear: () => expiryByName.clear(),
   };
 }

@@ -4,7 +4,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
-import type { RestAnswer } from '../edge/rest-error.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
 
 let fixture: Fixture;
 before(async () => {
@@ -16,7 +16,7 @@ after(() => fixture.close());
 
 const BASE = '/v2/projects/demo-project/locations/us-central1';
 
-async function call(method: string, path: string, body?: unknown): Promise<RestAnswer> {
+async function call(method: string, path: string, body?: unknown): Promise<RestResponse> {
   const text = body === undefined || typeof body === 'string' ? (body ?? '') : JSON.stringify(body);
   // Uses node:http, because fetch cannot send a body with GET.
   const headers = { 'content-length': Buffer.byteLength(text) };
@@ -25,7 +25,7 @@ async function call(method: string, path: string, body?: unknown): Promise<RestA
   return { status: response.statusCode ?? 0, body: await json(response) };
 }
 const post = (body: unknown, query = '') => call('POST', `/queues/delay-queue/tasks${query}`, body);
-const messageOf = ({ body }: RestAnswer): string => (body as { error: { message: string } }).error.message;
+const messageOf = ({ body }: RestResponse): string => (body as { error: { message: string } }).error.message;
 
 test('responses use proto3 JSON: camel case, RFC 3339 times, durations in seconds and no defaults', async () => {
   assert.deepEqual(await call('GET', '/queues/delay-queue'), {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { backoffMs, givesUp, type RetryConfig } from './retry.ts';
+import { backoffMs, shouldGiveUp, type RetryConfig } from './retry.ts';
 
 const RETRY: RetryConfig = {
   maxAttempts: 100,
@@ -30,20 +30,20 @@ test('backoffMs does not overflow with a huge maxDoublings', () => {
 });
 
 test('givesUp returns true once maxAttempts is reached', () => {
-  assert.equal(givesUp({ ...RETRY, maxAttempts: 3 }, 2, 0), false);
-  assert.equal(givesUp({ ...RETRY, maxAttempts: 3 }, 3, 0), true);
+  assert.equal(shouldGiveUp({ ...RETRY, maxAttempts: 3 }, 2, 0), false);
+  assert.equal(shouldGiveUp({ ...RETRY, maxAttempts: 3 }, 3, 0), true);
 });
 
 test('givesUp returns true only after both maxAttempts and maxRetryDurationMs are reached', () => {
   const retry = { ...RETRY, maxAttempts: 3, maxRetryDurationMs: 60_000 };
-  assert.equal(givesUp(retry, 5, 59_999), false);
-  assert.equal(givesUp(retry, 2, 60_000), false);
-  assert.equal(givesUp(retry, 3, 60_000), true);
+  assert.equal(shouldGiveUp(retry, 5, 59_999), false);
+  assert.equal(shouldGiveUp(retry, 2, 60_000), false);
+  assert.equal(shouldGiveUp(retry, 3, 60_000), true);
 });
 
 test('with unlimited attempts, givesUp depends only on maxRetryDurationMs', () => {
   const unlimited = { ...RETRY, maxAttempts: -1 };
-  assert.equal(givesUp(unlimited, 1_000_000, 1e12), false);
-  assert.equal(givesUp({ ...unlimited, maxRetryDurationMs: 60_000 }, 1, 59_999), false);
-  assert.equal(givesUp({ ...unlimited, maxRetryDurationMs: 60_000 }, 1, 60_000), true);
+  assert.equal(shouldGiveUp(unlimited, 1_000_000, 1e12), false);
+  assert.equal(shouldGiveUp({ ...unlimited, maxRetryDurationMs: 60_000 }, 1, 59_999), false);
+  assert.equal(shouldGiveUp({ ...unlimited, maxRetryDurationMs: 60_000 }, 1, 60_000), true);
 });

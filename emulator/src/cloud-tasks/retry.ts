@@ -29,11 +29,11 @@ export function backoffMs(retry: RetryConfig, failures: number): number {
  * RetryConfig.max_retry_duration). With unlimited attempts only the duration applies, as the queue.yaml reference
  * specifies for an age limit without a retry limit.
  */
-export function givesUp(retry: RetryConfig, attempts: number, sinceFirstAttemptMs: number): boolean {
+export function shouldGiveUp(retry: RetryConfig, attempts: number, sinceFirstAttemptMs: number): boolean {
   const unlimited = retry.maxAttempts === -1;
-  const timed = retry.maxRetryDurationMs > 0;
-  if (unlimited && !timed) return false;
-  const attemptsUsed = unlimited || attempts >= retry.maxAttempts;
-  const timeUsed = !timed || sinceFirstAttemptMs >= retry.maxRetryDurationMs;
-  return attemptsUsed && timeUsed;
+  const hasDurationLimit = retry.maxRetryDurationMs > 0;
+  if (unlimited && !hasDurationLimit) return false;
+  const attemptsExhausted = unlimited || attempts >= retry.maxAttempts;
+  const durationExhausted = !hasDurationLimit || sinceFirstAttemptMs >= retry.maxRetryDurationMs;
+  return attemptsExhausted && durationExhausted;
 }

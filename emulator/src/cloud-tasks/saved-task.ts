@@ -6,20 +6,20 @@
  * Headers that the service adds are omitted. Request size limits do not apply.
  */
 import {
-  accepted,
+  checkAtLocation,
   bool,
   bytes,
   duration,
-  meaningful,
+  omitEmptyFields,
   optional,
-  type Read,
+  type Reader,
   record,
   SavedError,
   strings,
   text,
   time,
   timeMs,
-  whole,
+  integerBetween,
   writeDuration,
   writeMicros,
   writeMs,
@@ -27,59 +27,59 @@ import {
 import { APP_ENGINE_AGENT, type Headers } from './headers.ts';
 import { durationOfMs, type Routing } from './messages.ts';
 import type { Target, TargetRules } from './target.ts';
-import { createTask, TASK_LIFE_MS, type AttemptRecord, type Task } from './task.ts';
+import { createTask, TASK_TTL_MS, type AttemptRecord, type Task } from './task.ts';
 
-const count = optional(whole(0, 2 ** 31 - 1), 0);
-const some = optional(text, '');
+const optionalCount = optional(integerBetween(0, 2 ** 31 - 1), 0);
+const optionalText = optional(text, '');
 
-export const ROUTING = record({ service: some, version: some, instance: some });
+export const SAVED_ROUTING = record({ service: optionalText, version: optionalText, instance: optionalText });
 
-const micros: Read<number> = (value, place) => {
+const timeMicros: Reader<number> = (value, place) => {
   const { seconds, nanos } = time(value, place);
   return Number(seconds) * 1_000_000 + Math.floor(nanos / 1000);
 };
 
-const REQUEST = {
+const REQUEST_FIELDS = {
   httpMethod: optional(text, 'HTTP_METHOD_UNSPECIFIED'),
   headers: optional(strings, {}),
   body: optional(bytes, Buffer.alloc(0)),
 };
 
-const ATTEMPT = record({
-  scheduleTime: micros,
+const SAVED_ATTEMPT = record({
+  scheduleTime: timeMicros,
   dispatchTime: timeMs,
   responseTime: optional(timeMs, undefined),
-  responseStatus: optional(record({ code: count, message: some }), undefined),
+  responseStatus: optional(record({ code: optionalCount, message: optionalText }), undefined),
 });
 
-export const TASK = record({
+export const SAVED_TASK = record({
   name: text,
   httpRequest: optional(
     record({
-      ...REQUEST,
+      ...REQUEST_FIELDS,
       url: text,
-      oidcToken: optional(record({ serviceAccountEmail: text, audience: some }), null),
+      oidcToken: optional(record({ serviceAccountEmail: text, audience: optionalText }), null),
     }),
     null,
   ),
   appEngineHttpRequest: optional(
-    record({ ...REQUEST, relativeUri: some, appEngineRouting: optional(ROUTING, null) }),
+    record({ ...REQUEST_FIELDS, relativeUri: optionalText, appEngineRouting: optional(SAVED_ROUTING, null) }),
     null,
   ),
-  scheduleTime: micros,
+  scheduleTime: timeMicros,
   createTime: timeMs,
   dispatchDeadline: optional(duration, null),
-  dispatchCount: count,
-  responseCount: count,
-  firstAttempt: optional(ATTEMPT, undefined),
-  lastAttempt: optional(ATTEMPT, undefined),
-  executionCount: count,
-  previousResponse: optional(record({ response: count, reason: some }), undefined),
+  dispatchCount: optionalCount,
+  responseCount: optionalCount,
+  firstAttempt: optional(SAVED_ATTEMPT, undefined),
+  lastAttempt: optional(SAVED_ATTEMPT, undefined),
+  executionCount: optionalCount,
+  previousResponse: optional(record({ response: optionalCount, reason: optionalText }), undefined),
   inFlight: optional(bool, false),
 });
 
 export function saveTask(task: Task): object {
-  return meaningful({
+  return omitEmptyFields({
     name: task.name,
     ...saveTarget(task.target),
     scheduleTime: writeMicros(task.scheduleMicros),
@@ -90,7 +90,7 @@ export function saveTask(task: Task): object {
     firstAttempt: task.first && saveAttempt(task.first),
     lastAttempt: task.last && saveAttempt(task.last),
     executionCount: task.executions,
-    previousResponse: task.previous && meaningful(task.previous),
+    previousResponse: task.previous && omitEmptyFields(task.previous),
     inFlight: task.inFlight > 0,
   });
 }
@@ -98,13 +98,13 @@ export function saveTask(task: Task): object {
 function saveTarget(target: Target): object {
   const request = {
     httpMethod: target.method,
-    headers: given(target),
+    headers: callerHeadersOf(target),
     body: target.body.toString('base64'),
   };
   return target.kind === 'http'
-    ? { httpRequest: meaningful({ url: target.url, ...request, oidcToken: target.oidc }) }
+    ? { httpRequest: omitEmptyFields({ url: target.url, ...request, oidcToken: target.oidc }) }
     : {
-        appEngineHttpRequest: meaningful({
+        appEngineHttpRequest: omitEmptyFields({
           relativeUri: target.relativeUri,
           ...request,
           appEngineRouting: saveRouting(target.ownRouting),
@@ -113,30 +113,30 @@ function saveTarget(target: Target): object {
 }
 
 export const saveRouting = ({ service, version, instance }: Routing): object =>
-  meaningful({ service, version, instance });
+  omitEmptyFields({ service, version, instance });
 
 /** Recovers the caller's original headers by reversing `storedHeaders`. */
-function given({ kind, headers }: Target): Headers | undefined {
-  const own = Object.entries(headers).flatMap(([name, value]) => {
+function callerHeadersOf({ kind, headers }: Target): Headers | undefined {
+  const callerEntries = Object.entries(headers).flatMap(([name, value]) => {
     if (name === 'Content-Length') return [];
     if (name !== 'User-Agent') return [[name, value] as const];
     const agent = kind === 'http' ? '' : value.slice(0, -APP_ENGINE_AGENT.length).trimEnd();
     return agent === '' ? [] : [[name, agent] as const];
   });
-  return own.length > 0 ? Object.fromEntries(own) : undefined;
+  return callerEntries.length > 0 ? Object.fromEntries(callerEntries) : undefined;
 }
 
 const saveAttempt = ({ scheduleMicros, dispatchMs, responseMs, status }: AttemptRecord): object =>
-  meaningful({
+  omitEmptyFields({
     scheduleTime: writeMicros(scheduleMicros),
     dispatchTime: writeMs(dispatchMs),
     responseTime: responseMs === undefined ? undefined : writeMs(responseMs),
-    responseStatus: status && meaningful(status),
+    responseStatus: status && omitEmptyFields(status),
   });
 
 /** Throws a one-line error if this server cannot accept the task. */
 export function taskOf(
-  saved: ReturnType<typeof TASK>,
+  saved: ReturnType<typeof SAVED_TASK>,
   place: string,
   sequence: number,
   now: number,
@@ -148,8 +148,8 @@ export function taskOf(
   }
   // The schedule time is set afterwards, because a retry may be later than a request is allowed to specify.
   const message = { name, httpRequest, appEngineHttpRequest, dispatchDeadline, scheduleTime: null };
-  const task = accepted(place, () => createTask(message, name, sequence, createTime, rules));
-  const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_LIFE_MS);
+  const task = checkAtLocation(place, () => createTask(message, name, sequence, createTime, rules));
+  const dueMs = Math.min(Math.ceil(scheduleTime / 1000), createTime + TASK_TTL_MS);
   return Object.assign(task, {
     scheduleMicros: scheduleTime,
     dueMs: saved.inFlight ? Math.min(dueMs, now) : dueMs,
@@ -162,7 +162,7 @@ export function taskOf(
   });
 }
 
-const attemptOf = (saved: ReturnType<typeof ATTEMPT>): AttemptRecord => ({
+const attemptOf = (saved: ReturnType<typeof SAVED_ATTEMPT>): AttemptRecord => ({
   scheduleMicros: saved.scheduleTime,
   dispatchMs: saved.dispatchTime,
   ...(saved.responseTime !== undefined && { responseMs: saved.responseTime }),

@@ -10,10 +10,10 @@ import { type ManualClock, manualClock } from '../manual-clock.ts';
 import { toPlain } from '../large-json.ts';
 import { runAtOnce } from '../steps.ts';
 import type { HttpSender } from './http-sender.ts';
-import type { Outcome } from './outcome.ts';
+import type { AttemptOutcome } from './outcome.ts';
 import { queueMethods } from './queue-methods.ts';
 import type { QueueConfig } from './queue-config.ts';
-import { createQueue, type Queue, type QueuePast } from './queue.ts';
+import { createQueue, type Queue, type QueueHistory } from './queue.ts';
 import { createRememberedNames } from './remembered-names.ts';
 import { savedTasks } from './saved.ts';
 import { taskMethods } from './task-methods.ts';
@@ -31,7 +31,7 @@ const SETTINGS: Readonly<Record<string, object>> = {
 };
 const MOST_AT_ONCE: Readonly<Record<string, number>> = { slow: 2, single: 1 };
 
-type Sent = Readonly<{ task: string; done: (outcome: Outcome) => void }>;
+type Sent = Readonly<{ task: string; done: (outcome: AttemptOutcome) => void }>;
 type Model = {
   readonly queue: string;
   readonly createdMs: number;
@@ -55,7 +55,7 @@ function serverOf(clock: ManualClock, send: (task: string, retry: number, done: 
   const none = { appEngine: undefined, identity: undefined, onWire: new Set<never>() };
   const ports = { clock, log: () => {}, sender, ...none };
   const deletedNames = createRememberedNames(clock, 7 * DAY_MS);
-  const open = (config: QueueConfig, past?: QueuePast): Queue =>
+  const open = (config: QueueConfig, past?: QueueHistory): Queue =>
     createQueue(ports, config, createRememberedNames(clock, HOUR_MS), past);
   let sequence = 0;
   const nextSequence = (): number => ++sequence;

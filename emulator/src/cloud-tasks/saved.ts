@@ -15,22 +15,22 @@ import type { State } from '../faults/restart.ts';
 import type { Policies } from '../iam/policies.ts';
 import { POLICY, readPolicy, savePolicy } from '../iam/saved-policy.ts';
 import {
-  accepted,
+  checkAtLocation,
   assertUnique,
   duration,
-  lazily,
+  mapLazily,
   list,
   type LongList,
   longList,
-  meaningful,
+  omitEmptyFields,
   number,
   oneOf,
   optional,
   record,
-  refused,
+  invalidValueError,
   text,
   timeMs,
-  whole,
+  integerBetween,
   writeDuration,
   writeMs,
 } from '../saved-json.ts';
@@ -38,9 +38,9 @@ import { forEach, mapSteps, sort, type Steps } from '../steps.ts';
 import { durationOfMs } from './messages.ts';
 import { checkQueueName, parseTaskName } from './names.ts';
 import { parseQueueConfig, type QueueConfig } from './queue-config.ts';
-import type { Queue, QueuePast } from './queue.ts';
+import type { Queue, QueueHistory } from './queue.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { ROUTING, saveRouting, saveTask, TASK, taskOf } from './saved-task.ts';
+import { SAVED_ROUTING, saveRouting, saveTask, SAVED_TASK, taskOf } from './saved-task.ts';
 import type { TargetRules } from './target.ts';
 
 export type SavedTasksPorts = Readonly<{
@@ -49,42 +49,42 @@ export type SavedTasksPorts = Readonly<{
   /** The names of recently deleted queues. */
   deletedNames: RememberedNames;
   policies: Policies;
-  open(config: QueueConfig, past: QueuePast): Queue;
+  open(config: QueueConfig, past: QueueHistory): Queue;
   nextSequence(): number;
   rules: Omit<TargetRules, 'routingOverride'>;
   /** Aborts all requests in flight and ignores their outcomes. */
   dropRequests(): void;
 }>;
 
-const NAMES = longList(record({ name: text, until: timeMs }), 'name');
-const count = optional(whole(-1, 2 ** 31 - 1), 0);
-const length = optional(duration, null);
+const RESERVED_NAMES = longList(record({ name: text, until: timeMs }), 'name');
+const optionalCount = optional(integerBetween(-1, 2 ** 31 - 1), 0);
+const optionalDuration = optional(duration, null);
 
-const QUEUE = record({
+const SAVED_QUEUE = record({
   name: text,
-  appEngineRoutingOverride: optional(ROUTING, null),
+  appEngineRoutingOverride: optional(SAVED_ROUTING, null),
   rateLimits: optional(
-    record({ maxDispatchesPerSecond: optional(number, 0), maxConcurrentDispatches: count }),
+    record({ maxDispatchesPerSecond: optional(number, 0), maxConcurrentDispatches: optionalCount }),
     null,
   ),
   retryConfig: optional(
     record({
-      maxAttempts: count,
-      maxRetryDuration: length,
-      minBackoff: length,
-      maxBackoff: length,
-      maxDoublings: count,
+      maxAttempts: optionalCount,
+      maxRetryDuration: optionalDuration,
+      minBackoff: optionalDuration,
+      maxBackoff: optionalDuration,
+      maxDoublings: optionalCount,
     }),
     null,
   ),
   state: optional(oneOf('RUNNING', 'PAUSED'), 'RUNNING'),
   purgeTime: optional(timeMs, undefined),
-  tasks: longList(TASK, 'name'),
-  rememberedTaskNames: NAMES,
+  tasks: longList(SAVED_TASK, 'name'),
+  rememberedTaskNames: RESERVED_NAMES,
   iamPolicy: POLICY,
 });
 
-const STATE = record({ queues: optional(list(QUEUE), []), rememberedQueueNames: NAMES });
+const SAVED_STATE = record({ queues: optional(list(SAVED_QUEUE), []), rememberedQueueNames: RESERVED_NAMES });
 
 export function savedTasks(ports: SavedTasksPorts): State {
   const { queues, deletedNames, policies } = ports;
@@ -92,16 +92,20 @@ export function savedTasks(ports: SavedTasksPorts): State {
     capture: () => ({
       queues: [...queues.values()].map((queue) => ({
         ...saveQueue(queue),
-        ...meaningful({ iamPolicy: savePolicy(policies.find(queue)) }),
+        ...omitEmptyFields({ iamPolicy: savePolicy(policies.find(queue)) }),
       })),
       rememberedQueueNames: saveNames(deletedNames),
     }),
     *prepare(saved) {
-      const state = STATE(saved, 'tasks');
+      const state = SAVED_STATE(saved, 'tasks');
       assertUnique(state.queues, 'tasks.queues', '.name', ({ name }) => name);
-      const used = new Set(state.queues.map(({ name }) => name));
-      const deleted = yield* readNames(state.rememberedQueueNames, (name) => used.has(name), checkQueueName);
-      const opened = yield* mapSteps(state.queues, (queue, i) =>
+      const usedNames = new Set(state.queues.map(({ name }) => name));
+      const deleted = yield* readNames(
+        state.rememberedQueueNames,
+        (name) => usedNames.has(name),
+        checkQueueName,
+      );
+      const restoredQueues = yield* mapSteps(state.queues, (queue, i) =>
         openQueue(queue, `tasks.queues[${i}]`, ports),
       );
       return () => {
@@ -110,7 +114,7 @@ export function savedTasks(ports: SavedTasksPorts): State {
         queues.clear();
         deletedNames.clear();
         for (const { name, until } of deleted) deletedNames.restore(name, until);
-        for (const { queue, policy } of opened) {
+        for (const { queue, policy } of restoredQueues) {
           queues.set(queue.config.name, queue);
           if (policy !== undefined) policies.restore(queue, policy);
         }
@@ -120,30 +124,30 @@ export function savedTasks(ports: SavedTasksPorts): State {
   };
 }
 
-type Remembered = Readonly<{ name: string; until: number }>;
+type ReservedName = Readonly<{ name: string; until: number }>;
 
 function saveNames(remembered: RememberedNames): Iterable<unknown> {
   const { names, endsMs } = remembered.all();
-  return lazily(names, (name, i) => ({ name, until: writeMs(endsMs[i] ?? 0) }));
+  return mapLazily(names, (name, i) => ({ name, until: writeMs(endsMs[i] ?? 0) }));
 }
 
 function saveQueue(queue: Queue): object {
   const { name, routingOverride, rateLimits, retry } = queue.config;
   const { paused, purgedMs } = queue.past();
-  const ms = (value: number): string | undefined =>
+  const formatDurationMs = (value: number): string | undefined =>
     value === 0 ? undefined : writeDuration(durationOfMs(value));
-  return meaningful({
+  return omitEmptyFields({
     name,
     appEngineRoutingOverride: routingOverride && saveRouting(routingOverride),
     rateLimits: {
       maxDispatchesPerSecond: rateLimits.maxDispatchesPerSecond,
       maxConcurrentDispatches: rateLimits.maxConcurrentDispatches,
     },
-    retryConfig: meaningful({
+    retryConfig: omitEmptyFields({
       maxAttempts: retry.maxAttempts,
-      maxRetryDuration: ms(retry.maxRetryDurationMs),
-      minBackoff: ms(retry.minBackoffMs),
-      maxBackoff: ms(retry.maxBackoffMs),
+      maxRetryDuration: formatDurationMs(retry.maxRetryDurationMs),
+      minBackoff: formatDurationMs(retry.minBackoffMs),
+      maxBackoff: formatDurationMs(retry.maxBackoffMs),
       maxDoublings: retry.maxDoublings,
     }),
     state: paused ? 'PAUSED' : 'RUNNING',
@@ -154,38 +158,41 @@ function saveQueue(queue: Queue): object {
 }
 
 /** Restores a queue and its tasks. The queue sets no timer and dispatches nothing until its first `pump`. */
-function* openQueue(saved: ReturnType<typeof QUEUE>, place: string, ports: SavedTasksPorts) {
-  const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...given } = saved;
-  accepted(`${place}.name`, () => checkQueueName(given.name));
-  const config = accepted(place, () => parseQueueConfig({ ...given, stackdriverLoggingConfig: null }));
-  const inQueue = (name: string, where: string): void => {
-    const { queue: owner } = accepted(where, () => parseTaskName(name));
-    if (owner !== config.name) throw refused(where, name, `the name of a task of ${config.name}`);
+function* openQueue(saved: ReturnType<typeof SAVED_QUEUE>, place: string, ports: SavedTasksPorts) {
+  const { tasks, rememberedTaskNames, state, purgeTime, iamPolicy, ...settings } = saved;
+  checkAtLocation(`${place}.name`, () => checkQueueName(settings.name));
+  const config = checkAtLocation(place, () =>
+    parseQueueConfig({ ...settings, stackdriverLoggingConfig: null }),
+  );
+  const checkTaskInQueue = (name: string, fieldPath: string): void => {
+    const { queue: owner } = checkAtLocation(fieldPath, () => parseTaskName(name));
+    if (owner !== config.name)
+      throw invalidValueError(fieldPath, name, `the name of a task of ${config.name}`);
   };
   const rules = { ...ports.rules, routingOverride: config.routingOverride };
   const queue = ports.open(config, { paused: state === 'PAUSED', purgedMs: purgeTime });
   // Reads `tasks` while the queue is empty, because a later read would delete the expired tasks.
-  const held = queue.tasks;
-  yield* tasks((task, where) => {
-    inQueue(task.name, `${where}.name`);
-    queue.add(taskOf(task, where, ports.nextSequence(), ports.clock.now(), rules));
+  const liveTasks = queue.tasks;
+  yield* tasks((task, fieldPath) => {
+    checkTaskInQueue(task.name, `${fieldPath}.name`);
+    queue.add(taskOf(task, fieldPath, ports.nextSequence(), ports.clock.now(), rules));
   });
-  const names = yield* readNames(rememberedTaskNames, (name) => held.has(name), inQueue);
+  const names = yield* readNames(rememberedTaskNames, (name) => liveTasks.has(name), checkTaskInQueue);
   yield* forEach(names, ({ name, until }) => queue.remembered.restore(name, until));
   return { queue, policy: readPolicy(iamPolicy, place) };
 }
 
 /** Returns the reserved names, oldest first. A name cannot be both in use and reserved. */
 function* readNames(
-  saved: LongList<Remembered>,
+  saved: LongList<ReservedName>,
   isUsed: (name: string) => boolean,
   check: (name: string, place: string) => void,
-): Steps<readonly Remembered[]> {
-  const names: Remembered[] = [];
+): Steps<readonly ReservedName[]> {
+  const names: ReservedName[] = [];
   yield* saved(({ name, until }, place) => {
-    const where = `${place}.name`;
-    accepted(where, () => check(name, where));
-    if (isUsed(name)) throw refused(where, name, 'a name that nothing has now');
+    const fieldPath = `${place}.name`;
+    checkAtLocation(fieldPath, () => check(name, fieldPath));
+    if (isUsed(name)) throw invalidValueError(fieldPath, name, 'a name that nothing has now');
     names.push({ name, until });
   });
   return yield* sort(names, (a, b) => a.until - b.until);

@@ -6,11 +6,11 @@ import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';
 import { status } from '@grpc/grpc-js';
 import { storedHeaders, type Headers } from './headers.ts';
 import type { AppEngineRequestMessage, HttpRequestMessage, Routing, TaskMessage } from './messages.ts';
-import { checkedOidcToken, type OidcToken } from './oidc.ts';
+import { validateOidcToken, type OidcToken } from './oidc.ts';
 
-type Common = Readonly<{ method: string; headers: Headers; body: Buffer }>;
-type HttpTarget = Common & Readonly<{ kind: 'http'; url: string; oidc: OidcToken | undefined }>;
-export type AppEngineTarget = Common &
+type TargetBase = Readonly<{ method: string; headers: Headers; body: Buffer }>;
+type HttpTarget = TargetBase & Readonly<{ kind: 'http'; url: string; oidc: OidcToken | undefined }>;
+export type AppEngineTarget = TargetBase &
   Readonly<{
     kind: 'appEngine';
     relativeUri: string;
@@ -26,8 +26,8 @@ const MAX_URI_CHARACTERS = 2083;
 
 const METHODS = new Set(['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS']);
 /** The methods that allow a body, for each target type (API reference, `body`). */
-const HTTP_BODY = new Set(['POST', 'PUT', 'PATCH']);
-const APP_ENGINE_BODY = new Set(['POST', 'PUT']);
+const HTTP_BODY_METHODS = new Set(['POST', 'PUT', 'PATCH']);
+const APP_ENGINE_BODY_METHODS = new Set(['POST', 'PUT']);
 
 export type TargetRules = Readonly<{
   /** Whether an App Engine application is configured. */
@@ -47,10 +47,10 @@ export function parseTarget(task: TaskMessage, rules: TargetRules): Target {
 function parseHttp(request: HttpRequestMessage, rules: TargetRules): HttpTarget {
   const oidc = parseAuthorization(request, rules);
   const method = methodOf(request.httpMethod);
-  checkBody(method, request.body, HTTP_BODY);
+  checkBody(method, request.body, HTTP_BODY_METHODS);
   return {
     kind: 'http',
-    url: checkedUrl(request.url),
+    url: validateUrl(request.url),
     method,
     headers: storedHeaders('http', request.headers, request.body.length),
     body: request.body,
@@ -65,13 +65,13 @@ function parseAuthorization(request: HttpRequestMessage, rules: TargetRules): Oi
     );
   }
   if (request.oidcToken == null) return undefined;
-  if (rules.oidcTokens) return checkedOidcToken(request.oidcToken);
+  if (rules.oidcTokens) return validateOidcToken(request.oidcToken);
   throw unimplemented(
     'HttpRequest.oidcToken: this server was started without an identity and does not sign tokens. Leave it out, or use an App Engine target.',
   );
 }
 
-function checkedUrl(url: string): string {
+function validateUrl(url: string): string {
   if (url === '') throw invalidArgument('HttpRequest.url is required.');
   if (!/^https?:\/\//.test(url)) {
     throw invalidArgument("HttpTarget.url must start with 'http://' or 'https://'.");
@@ -97,15 +97,15 @@ function parseAppEngine(request: AppEngineRequestMessage, rules: TargetRules): A
     );
   }
   const method = methodOf(request.httpMethod);
-  checkBody(method, request.body, APP_ENGINE_BODY);
-  const ownRouting = filledIn(request.appEngineRouting);
+  checkBody(method, request.body, APP_ENGINE_BODY_METHODS);
+  const ownRouting = withRoutingDefaults(request.appEngineRouting);
   return {
     kind: 'appEngine',
-    relativeUri: checkedRelativeUri(request.relativeUri),
+    relativeUri: validateRelativeUri(request.relativeUri),
     method,
     headers: storedHeaders('appEngine', request.headers, request.body.length),
     body: request.body,
-    routing: filledIn(rules.routingOverride ?? ownRouting),
+    routing: withRoutingDefaults(rules.routingOverride ?? ownRouting),
     ownRouting,
   };
 }
@@ -114,17 +114,19 @@ function parseAppEngine(request: AppEngineRequestMessage, rules: TargetRules): A
  * Applies a queue's new routing override to a target. The override applies "no matter what the setting is for the
  * task-level routing" (API reference, Queue.app_engine_routing_override).
  */
-export function rerouted(target: Target, override: Routing | undefined): Target {
-  return target.kind === 'http' ? target : { ...target, routing: filledIn(override ?? target.ownRouting) };
+export function applyRoutingOverride(target: Target, override: Routing | undefined): Target {
+  return target.kind === 'http'
+    ? target
+    : { ...target, routing: withRoutingDefaults(override ?? target.ownRouting) };
 }
 
-const filledIn = (routing: Partial<Routing> | null | undefined): Routing => ({
+const withRoutingDefaults = (routing: Partial<Routing> | null | undefined): Routing => ({
   service: routing?.service ?? '',
   version: routing?.version ?? '',
   instance: routing?.instance ?? '',
 });
 
-function checkedRelativeUri(uri: string): string {
+function validateRelativeUri(uri: string): string {
   if (uri === '') return '/';
   if (!uri.startsWith('/')) {
     throw invalidArgument(`AppEngineHttpRequest.relativeUri ${JSON.stringify(uri)} must begin with "/".`);

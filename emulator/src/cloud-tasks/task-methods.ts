@@ -7,9 +7,15 @@ import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
 import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
-import type { ByName, CreateTaskRequest, ListTasksRequest, TaskMessage, ViewOfName } from './messages.ts';
+import type {
+  NameRequest,
+  CreateTaskRequest,
+  ListTasksRequest,
+  TaskMessage,
+  NameAndViewRequest,
+} from './messages.ts';
 import { parseTaskName } from './names.ts';
-import { tooLarge } from './words.ts';
+import { taskTooLargeError } from './words.ts';
 import { pageOf } from './paging.ts';
 import { findQueue } from './queue-methods.ts';
 import type { Queue } from './queue.ts';
@@ -35,13 +41,13 @@ export type TaskMethodPorts = Readonly<{
 export function taskMethods(ports: TaskMethodPorts) {
   const { clock, queues, maxTaskBytes } = ports;
 
-  const make = (queue: Queue, name: string, message: TaskMessage): Task => {
+  const buildTask = (queue: Queue, name: string, message: TaskMessage): Task => {
     const { appEngine, oidcTokens } = ports;
     const rules = { appEngine, oidcTokens, routingOverride: queue.config.routingOverride };
     const task = createTask(message, name, ports.nextSequence(), clock.now(), rules);
     const bytes = ports.sizeOf(taskAsStored(task));
     if (bytes <= maxTaskBytes) return task;
-    throw tooLarge(bytes, maxTaskBytes);
+    throw taskTooLargeError(bytes, maxTaskBytes);
   };
 
   const find = (name: string): { queue: Queue; task: Task } => {
@@ -57,7 +63,7 @@ export function taskMethods(ports: TaskMethodPorts) {
       if (message == null) throw invalidArgument('CreateTaskRequest.task is required.');
       checkNameInQueue(message.name, parent);
       const queue = findQueue(queues, parent);
-      const task = make(queue, message.name || `${parent}/tasks/${randomId()}`, message);
+      const task = buildTask(queue, message.name || `${parent}/tasks/${randomId()}`, message);
       if (queue.tasks.has(task.name) || queue.remembered.has(task.name)) {
         throw new StatusError(status.ALREADY_EXISTS, 'Requested entity already exists');
       }
@@ -67,7 +73,7 @@ export function taskMethods(ports: TaskMethodPorts) {
       return reply;
     },
 
-    getTask({ name, responseView }: ViewOfName): object {
+    getTask({ name, responseView }: NameAndViewRequest): object {
       const view = viewOf(responseView);
       if (queues.get(parseTaskName(name).queue)?.remembered.has(name) === true) {
         throw notFound(
@@ -96,13 +102,13 @@ export function taskMethods(ports: TaskMethodPorts) {
       return { tasks: items.map((task) => taskToMessage(task, view)), nextPageToken };
     },
 
-    deleteTask({ name }: ByName): object {
+    deleteTask({ name }: NameRequest): object {
       const { queue, task } = find(name);
       queue.remove(task);
       return {};
     },
 
-    runTask({ name, responseView }: ViewOfName): object {
+    runTask({ name, responseView }: NameAndViewRequest): object {
       const view = viewOf(responseView);
       const { queue, task } = find(name);
       queue.run(task);

@@ -5,15 +5,15 @@
 
 import type { HeapItem } from '../heap.ts';
 import {
-  checkedDuration,
-  checkedTimestamp,
+  parseDurationMs,
+  parseTimestamp,
   durationOfMs,
   timestampOfMicros,
   timestampOfMs,
   type TaskMessage,
 } from './messages.ts';
 import { lastSegment, projectOf } from './names.ts';
-import { badDeadline, tooFarAhead } from './words.ts';
+import { invalidDeadlineError, scheduleTooFarError } from './words.ts';
 import { parseTarget, type AppEngineTarget, type Target, type TargetRules } from './target.ts';
 
 export type AttemptRecord = {
@@ -45,7 +45,7 @@ export type Task = HeapItem & {
 
 const HOUR_MS = 3_600_000;
 /** "After a task is 31 days old, the task will be deleted" (API reference, CreateQueue). */
-export const TASK_LIFE_MS = 31 * 24 * HOUR_MS;
+export const TASK_TTL_MS = 31 * 24 * HOUR_MS;
 /** "Schedule time must be no more than 720h in the future" (the service's own message). */
 const MAX_AHEAD_MS = 720 * HOUR_MS;
 /** Default and accepted deadlines (API reference, Task.dispatch_deadline; App Engine: automatic scaling). */
@@ -80,12 +80,12 @@ export function createTask(
 
 /** Rounds the due time up to a whole millisecond, so that a task is never even slightly early. */
 function parseSchedule(message: TaskMessage, now: number): { scheduleMicros: number; dueMs: number } {
-  const present = { scheduleMicros: Math.floor(now * 1000), dueMs: now };
-  if (message.scheduleTime == null) return present;
-  const { seconds, nanos } = checkedTimestamp(message.scheduleTime, 'Task.scheduleTime');
+  const immediate = { scheduleMicros: Math.floor(now * 1000), dueMs: now };
+  if (message.scheduleTime == null) return immediate;
+  const { seconds, nanos } = parseTimestamp(message.scheduleTime, 'Task.scheduleTime');
   const dueMs = seconds * 1000 + Math.ceil(nanos / 1e6);
-  if (dueMs <= now) return present;
-  if (dueMs > now + MAX_AHEAD_MS) throw tooFarAhead(dueMs);
+  if (dueMs <= now) return immediate;
+  if (dueMs > now + MAX_AHEAD_MS) throw scheduleTooFarError(dueMs);
   return { scheduleMicros: seconds * 1e6 + Math.floor(nanos / 1000), dueMs };
 }
 
@@ -93,14 +93,14 @@ function parseDeadline(
   message: TaskMessage,
   kind: Target['kind'],
 ): { deadlineMs: number; deadlineGiven: boolean } {
-  const absent = { deadlineMs: DEFAULT_DEADLINE_MS, deadlineGiven: false };
-  if (message.dispatchDeadline == null) return absent;
-  const deadlineMs = Math.floor(checkedDuration(message.dispatchDeadline, 'Task.dispatchDeadline'));
-  if (deadlineMs === 0 && kind === 'appEngine') return absent;
+  const defaultDeadline = { deadlineMs: DEFAULT_DEADLINE_MS, deadlineGiven: false };
+  if (message.dispatchDeadline == null) return defaultDeadline;
+  const deadlineMs = Math.floor(parseDurationMs(message.dispatchDeadline, 'Task.dispatchDeadline'));
+  if (deadlineMs === 0 && kind === 'appEngine') return defaultDeadline;
   if (deadlineMs >= MIN_DEADLINE_MS && deadlineMs <= MAX_DEADLINE_MS[kind]) {
     return { deadlineMs, deadlineGiven: true };
   }
-  throw badDeadline(kind);
+  throw invalidDeadlineError(kind);
 }
 
 /** Returns a copy that later attempts do not modify. */
@@ -112,12 +112,12 @@ export function copyTask(task: Task): Task {
 }
 
 /** Returns the time at which the task expires. */
-export const endOf = ({ createdMs }: Task): number => createdMs + TASK_LIFE_MS;
+export const expiryMsOf = ({ createdMs }: Task): number => createdMs + TASK_TTL_MS;
 
 /** Yields the expired tasks. `tasks` must be in creation order. */
-export function* expired(tasks: Iterable<Task>, now: number): Generator<Task> {
+export function* expiredTasks(tasks: Iterable<Task>, now: number): Generator<Task> {
   for (const task of tasks) {
-    if (now < endOf(task)) return;
+    if (now < expiryMsOf(task)) return;
     yield task;
   }
 }
@@ -149,13 +149,15 @@ export function taskToMessage(task: Task, view: 'BASIC' | 'FULL'): object {
  */
 export function taskAsStored(task: Task): object {
   const { target } = task;
-  const counted = target.kind === 'http' || task.deadlineGiven;
+  const includesDeadline = target.kind === 'http' || task.deadlineGiven;
   return {
     ...targetToMessage(target, target.body.length > 0 ? { body: target.body } : {}, { host: hostOf(task) }),
     name: task.name,
     scheduleTime: timestampOfMicros(task.scheduleMicros),
     createTime: timestampOfMs(task.createdMs),
-    ...(counted ? { dispatchDeadline: { seconds: String(Math.floor(task.deadlineMs / 1000)) } } : {}),
+    ...(includesDeadline
+      ? { dispatchDeadline: { seconds: String(Math.floor(task.deadlineMs / 1000)) } }
+      : {}),
   };
 }
 

@@ -11,7 +11,7 @@ export type TokenBucket = Readonly<{
 }>;
 
 /** The tolerance for rounding errors from many small refills. */
-const ROUNDING = 1e-9;
+const EPSILON = 1e-9;
 
 export function createTokenBucket(rate: number, burst: number, startMs: number): TokenBucket {
   let perSecond = rate;
@@ -20,8 +20,8 @@ export function createTokenBucket(rate: number, burst: number, startMs: number):
   let filledAt = startMs;
   const fill = (now: number): void => {
     // A clock that was set back must not empty the bucket.
-    const passed = Math.max(now - filledAt, 0);
-    tokens = Math.min(size, tokens + (passed * perSecond) / 1000);
+    const elapsedMs = Math.max(now - filledAt, 0);
+    tokens = Math.min(size, tokens + (elapsedMs * perSecond) / 1000);
     filledAt = now;
   };
   return {
@@ -33,11 +33,11 @@ export function createTokenBucket(rate: number, burst: number, startMs: number):
     },
     take(now) {
       fill(now);
-      if (tokens >= 1 - ROUNDING) {
+      if (tokens >= 1 - EPSILON) {
         tokens = Math.max(tokens - 1, 0);
         return 0;
       }
-      return Math.max(Math.ceil(((1 - tokens) * 1000) / perSecond - ROUNDING), 1);
+      return Math.max(Math.ceil(((1 - tokens) * 1000) / perSecond - EPSILON), 1);
     },
   };
 }

@@ -8,7 +8,7 @@ import { invalidArgument, type StatusError } from '../edge/status.ts';
 
 type Bound = 'low' | 'high';
 
-const SETTINGS = {
+const RANGE_MESSAGES = {
   // These messages are recorded.
   'RateLimits.maxDispatchesPerSecond': {
     low: 'cannot be negative.',
@@ -29,75 +29,76 @@ const SETTINGS = {
   'RetryConfig.maxRetryDuration': { low: 'cannot be negative.' },
 } as const satisfies Readonly<Record<string, Readonly<Partial<Record<Bound, string>>>>>;
 
-export type Setting = keyof typeof SETTINGS;
+export type Setting = keyof typeof RANGE_MESSAGES;
 
 /** INVALID_ARGUMENT for a setting below its range. */
-export const tooLow = (setting: Setting): StatusError =>
-  invalidArgument(`${setting} ${SETTINGS[setting].low}`);
+export const belowRangeError = (setting: Setting): StatusError =>
+  invalidArgument(`${setting} ${RANGE_MESSAGES[setting].low}`);
 
 /** INVALID_ARGUMENT for a setting above its range. */
-export const tooHigh = (
+export const aboveRangeError = (
   setting: Extract<Setting, `RateLimits.${string}` | 'RetryConfig.minBackoff'>,
-): StatusError => invalidArgument(`${setting} ${SETTINGS[setting].high}`);
+): StatusError => invalidArgument(`${setting} ${RANGE_MESSAGES[setting].high}`);
 
-const REFERENCE = 'https://cloud.google.com/tasks/docs/reference/rest/v2/projects.locations.queues';
-const NAMES = {
+const API_REFERENCE_URL = 'https://cloud.google.com/tasks/docs/reference/rest/v2/projects.locations.queues';
+const NAME_ERRORS = {
   queue: {
     words: 'Queue name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>".',
     description: 'Definition of queue name',
-    url: `${REFERENCE}#Queue.FIELDS.name`,
+    url: `${API_REFERENCE_URL}#Queue.FIELDS.name`,
   },
   // This link follows the pattern of the recorded one.
   task: {
     words:
       'Task name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>/tasks/<TASK_ID>".',
     description: 'Definition of task name',
-    url: `${REFERENCE}.tasks#Task.FIELDS.name`,
+    url: `${API_REFERENCE_URL}.tasks#Task.FIELDS.name`,
   },
 } as const;
 
 /** INVALID_ARGUMENT for a malformed name, with a link to its format. The message is recorded. */
-export function badName(of: keyof typeof NAMES): StatusError {
-  const { words, ...link } = NAMES[of];
+export function invalidNameError(resourceKind: keyof typeof NAME_ERRORS): StatusError {
+  const { words, ...link } = NAME_ERRORS[resourceKind];
   return new DetailedError(status.INVALID_ARGUMENT, words, { type: 'Help', links: [link] });
 }
 
 /** INVALID_ARGUMENT for a malformed task ID. The message is recorded. */
-export function badTaskId(id: string): StatusError {
-  const words = `Task ID "${id}" can contain only letters ([A-Za-z]), numbers ([0-9]), hyphens (-), or underscores (_). Task ID must between 1 and 500 characters.`;
-  const { url } = NAMES.task;
-  return new DetailedError(status.INVALID_ARGUMENT, words, {
+export function invalidTaskIdError(id: string): StatusError {
+  const message = `Task ID "${id}" can contain only letters ([A-Za-z]), numbers ([0-9]), hyphens (-), or underscores (_). Task ID must between 1 and 500 characters.`;
+  const { url } = NAME_ERRORS.task;
+  return new DetailedError(status.INVALID_ARGUMENT, message, {
     type: 'Help',
     links: [{ description: 'Definition of task ID', url }],
   });
 }
 
 /** INVALID_ARGUMENT for a parent that is not a location. The message is recorded. */
-export const badParent = (): StatusError => invalidArgument('Invalid resource field value in the request.');
+export const invalidParentError = (): StatusError =>
+  invalidArgument('Invalid resource field value in the request.');
 
 /** INVALID_ARGUMENT for a queue name outside the request's parent. The message is recorded. */
-export const outsideParent = (name: string, parent: string): StatusError =>
+export const outsideParentError = (name: string, parent: string): StatusError =>
   invalidArgument(`${name} must begin with ${parent}.`);
 
 /**
  * INVALID_ARGUMENT for an oversized task. Only the first four words are recorded, and Google's documents disagree about
  * the limit.
  */
-export const tooLarge = (bytes: number, limit: number): StatusError =>
+export const taskTooLargeError = (bytes: number, limit: number): StatusError =>
   invalidArgument(`Task size too large: ${bytes} bytes as stored, at most ${limit} are accepted.`);
 
 /** INVALID_ARGUMENT for an out-of-range dispatch deadline. The message is recorded. */
-export const badDeadline = (kind: 'http' | 'appEngine'): StatusError =>
+export const invalidDeadlineError = (kind: 'http' | 'appEngine'): StatusError =>
   invalidArgument(`Task.dispatchDeadline must be between [15s, ${kind === 'http' ? '30m' : '24h15s'}].`);
 
 /** INVALID_ARGUMENT for a schedule time too far ahead. The message is recorded, and shows US Pacific time. */
-export const tooFarAhead = (dueMs: number): StatusError =>
+export const scheduleTooFarError = (dueMs: number): StatusError =>
   invalidArgument(
     `The Task.scheduleTime, ${pacificTime(dueMs)}, is too far in the future. Schedule time must be no more than 720h in the future.`,
   );
 
 /** The formatter is created on demand, because it loads 6 MB of locale data. */
-const PACIFIC: Intl.DateTimeFormatOptions = {
+const PACIFIC_TIME_FORMAT: Intl.DateTimeFormatOptions = {
   timeZone: 'America/Los_Angeles',
   hourCycle: 'h23',
   year: 'numeric',
@@ -110,7 +111,7 @@ const PACIFIC: Intl.DateTimeFormatOptions = {
 };
 
 function pacificTime(timeMs: number): string {
-  const format = new Intl.DateTimeFormat('en-US', PACIFIC);
+  const format = new Intl.DateTimeFormat('en-US', PACIFIC_TIME_FORMAT);
   const parts = new Map(format.formatToParts(timeMs).map(({ type, value }) => [type, value]));
   const part = (type: Intl.DateTimeFormatPartTypes): string => parts.get(type) ?? '';
   const date = `${part('year').padStart(4, '0')}-${part('month')}-${part('day')}`;

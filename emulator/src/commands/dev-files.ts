@@ -1,7 +1,7 @@
 /** The files of a running `dev` in the project's work folder. They are deleted when the process exits. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeWhole } from '../stack/environment.ts';
+import { writeFileAtomically } from '../stack/environment.ts';
 
 export type DevFiles = Readonly<{
   envFile: string;
@@ -21,23 +21,23 @@ export function claimDevFiles(folder: string): DevFiles {
     for (const file of [envFile, credentialsFile, lockFile]) rmSync(file, { force: true });
   });
   rmSync(envFile, { force: true });
-  writeWhole(credentialsFile, JSON.stringify(unusableCredentials(folder)));
+  writeFileAtomically(credentialsFile, JSON.stringify(unusableCredentials(folder)));
   return {
     envFile,
     withoutCredentials: { GOOGLE_APPLICATION_CREDENTIALS: credentialsFile },
-    writeEnvironment: (environment) => writeWhole(envFile, Object.entries(environment).map(envLine)),
+    writeEnvironment: (environment) => writeFileAtomically(envFile, Object.entries(environment).map(envLine)),
   };
 }
 
 function acquireLock(file: string): void {
   if (createExclusively(file)) return;
-  const owner = Number(readFileSync(file, 'utf8'));
-  if (!isRunning(owner)) {
+  const ownerPid = Number(readFileSync(file, 'utf8'));
+  if (!isRunning(ownerPid)) {
     rmSync(file, { force: true });
     if (createExclusively(file)) return;
   }
   throw new Error(
-    `"dev" is already running in this folder (process ${owner}). Stop it first. If that process is not "dev", delete ${file}.`,
+    `"dev" is already running in this folder (process ${ownerPid}). Stop it first. If that process is not "dev", delete ${file}.`,
   );
 }
 

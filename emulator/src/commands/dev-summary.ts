@@ -22,8 +22,13 @@ function rowsOf({ functions, subscribers }: Topology): (readonly string[])[] {
   return [
     ...functions.map(({ name, kind, from, targets }) => [name, kind, from, targets.join(', ')]),
     ...Object.entries(subscribers).map(([name, each]) => {
-      const applied = GUARANTEES.filter((guarantee) => each[guarantee]).join(', ');
-      return [name, 'subscriber', each.topic, applied === '' ? 'your code' : `your code (${applied})`];
+      const enabledGuarantees = GUARANTEES.filter((guarantee) => each[guarantee]).join(', ');
+      return [
+        name,
+        'subscriber',
+        each.topic,
+        enabledGuarantees === '' ? 'your code' : `your code (${enabledGuarantees})`,
+      ];
     }),
   ];
 }

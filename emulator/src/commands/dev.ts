@@ -3,7 +3,7 @@ import { Console } from 'node:console';
 import { relative } from 'node:path';
 import { checkConfig, type Config, configWarnings, loadConfig } from '../config-file/index.ts';
 import { shellWord } from '../input/index.js';
-import { explainBusyPort, runInForeground, type Started } from '../stack/foreground.ts';
+import { explainBusyPort, runInForeground, type StartedStack } from '../stack/foreground.ts';
 import { readLogLine, terminalLine } from '../stack/log-line.ts';
 import { DEFAULT_PORT_BASE } from '../stack/services.ts';
 import { portCount } from '../stack/topology.ts';
@@ -31,7 +31,11 @@ export async function runDev(options: DevOptions): Promise<number> {
   }
 }
 
-async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: DevOptions): Promise<Started> {
+async function start({
+  config: path,
+  portBase = DEFAULT_PORT_BASE,
+  command,
+}: DevOptions): Promise<StartedStack> {
   const config = loadConfig(path);
   checkPortBase(portBase, config);
   const files = claimDevFiles(createWorkFolder(config));
@@ -65,9 +69,9 @@ async function start({ config: path, portBase = DEFAULT_PORT_BASE, command }: De
 }
 
 function checkPortBase(portBase: number, config: Config): void {
-  const highest = MAX_PORT + 1 - portCount(Object.keys(config.functions).length);
-  if (portBase === 0 || (portBase >= MIN_PORT && portBase <= highest)) return;
+  const maxPortBase = MAX_PORT + 1 - portCount(Object.keys(config.functions).length);
+  if (portBase === 0 || (portBase >= MIN_PORT && portBase <= maxPortBase)) return;
   throw new Error(
-    `--port-base is ${portBase}. Use a port from ${MIN_PORT} to ${highest}, or 0 for free ports.`,
+    `--port-base is ${portBase}. Use a port from ${MIN_PORT} to ${maxPortBase}, or 0 for free ports.`,
   );
 }

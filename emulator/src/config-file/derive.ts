@@ -2,9 +2,9 @@
 import { dirname, resolve } from 'node:path';
 import {
   chainWarnings,
-  DELAYING,
+  DELAYING_KINDS,
   NAME_SUFFIXES,
-  ORDERING,
+  ORDERING_KINDS,
   policyVariables,
   QUEUE_NAMES,
   usesQueue,
@@ -80,7 +80,7 @@ export function deriveTopology(config: Config, naming: Naming = DEPLOYED_NAMING)
     subscriptions,
     queues: {
       ...(republisher && { delay: delayQueue }),
-      ...(functions.some(({ kind }) => ORDERING.includes(kind)) && { wake: wakeQueue }),
+      ...(functions.some(({ kind }) => ORDERING_KINDS.includes(kind)) && { wake: wakeQueue }),
     },
     functions,
     subscribers,
@@ -126,8 +126,8 @@ function deriveFunction(name: string, each: FunctionConfig, context: Context): D
         : { TARGET_TOPIC: each.to }),
       ...(kind === 'pipeline' && { SOURCE_TOPIC: from }),
       ...((hasOutbox || !isStateless) && databaseVariables(config)),
-      ...(ORDERING.includes(kind) && { WAKE_QUEUE: context.wakeQueue }),
-      ...(DELAYING.includes(kind) && {
+      ...(ORDERING_KINDS.includes(kind) && { WAKE_QUEUE: context.wakeQueue }),
+      ...(DELAYING_KINDS.includes(kind) && {
         DELAY_QUEUES: context.delayQueue,
         REPUBLISHER_SERVICE: config.republisher.service,
       }),
@@ -165,7 +165,7 @@ function deriveRepublisher(
   const { config, naming } = context;
   const allowedTopics = unique([
     ...Object.values(config.functions)
-      .filter(({ kind }) => DELAYING.includes(kind))
+      .filter(({ kind }) => DELAYING_KINDS.includes(kind))
       .map((each) => (each.kind === 'delay' ? each.to : each.from)),
     ...Object.entries(config.functions)
       .filter(([, each]) => usesReturnTopic(each))

@@ -1,11 +1,24 @@
 /** Applies a function's `env:` to the defaults of terraform/modules/policy. */
-import { CLAIMING, DELAYING, ENV_KEYS, millisecondsOf, ORDERING, POLICY_NAMES } from '../model/index.js';
+import {
+  CLAIMING_KINDS,
+  DELAYING_KINDS,
+  ENV_KEYS,
+  millisecondsOf,
+  ORDERING_KINDS,
+  POLICY_NAMES,
+} from '../model/index.js';
 import type { FunctionConfig, Variables } from './config.ts';
 
 /** Terraform takes these as numbers of seconds, and writes them back as `120s`. */
-const IN_SECONDS = ['HANDLER_TIMEOUT', 'DEDUP_LEASE', 'DEDUP_RETENTION', 'ORDER_LEASE', 'ORDER_GAP_TIMEOUT'];
+const SECONDS_VARIABLES = [
+  'HANDLER_TIMEOUT',
+  'DEDUP_LEASE',
+  'DEDUP_RETENTION',
+  'ORDER_LEASE',
+  'ORDER_GAP_TIMEOUT',
+];
 /** Terraform leaves these out if they have their default. */
-const OMITTED = ['LOG_LEVEL', 'STRICT_ATTRIBUTES', 'CHECK_WINDOWS', 'OUTBOX'] as const;
+const OMITTED_IF_DEFAULT = ['LOG_LEVEL', 'STRICT_ATTRIBUTES', 'CHECK_WINDOWS', 'OUTBOX'] as const;
 
 const toSeconds = (duration: string): number => millisecondsOf(duration) / 1_000;
 
@@ -14,7 +27,7 @@ const defaults = (...names: readonly (keyof typeof ENV_KEYS)[]): Variables =>
 
 /** Whether the republisher sends the function's delayed messages to its return topic. */
 export const usesReturnTopic = (each: FunctionConfig): boolean =>
-  DELAYING.includes(each.kind) && POLICY_NAMES.some((policy) => each[policy] !== undefined);
+  DELAYING_KINDS.includes(each.kind) && POLICY_NAMES.some((policy) => each[policy] !== undefined);
 
 /** A process needs 160 MiB without any message, and 5 bytes for each byte in flight. */
 export const maxBytesInFlight = (memoryBytes: number): string =>
@@ -30,21 +43,21 @@ export function timeoutsOf(
 
 /** Returns the variables of `env:` with their defaults, and those that follow from them. */
 export function envVariables({ kind, env }: FunctionConfig): Variables {
-  const omitted = defaults(...OMITTED);
+  const omittedDefaults = defaults(...OMITTED_IF_DEFAULT);
   const variables = {
     ...defaults('HANDLER_TIMEOUT'),
     FUNCTION_TIMEOUT: `${timeoutsOf(env).platform}s`,
     MAX_BYTES_IN_FLIGHT: maxBytesInFlight(512 * 2 ** 20),
-    ...(CLAIMING.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
-    ...(ORDERING.includes(kind) && defaults('ORDER_LEASE')),
-    ...(DELAYING.includes(kind) && defaults('DELAY_LEDGER', 'DELAY_PAYLOADS')),
+    ...(CLAIMING_KINDS.includes(kind) && defaults('DEDUP_LEASE', 'DEDUP_RETENTION')),
+    ...(ORDERING_KINDS.includes(kind) && defaults('ORDER_LEASE')),
+    ...(DELAYING_KINDS.includes(kind) && defaults('DELAY_LEDGER', 'DELAY_PAYLOADS')),
     ...(kind === 'saga' && { OUTBOX: 'on' }),
-    ...Object.fromEntries(Object.entries(env).filter(([name, value]) => omitted[name] !== value)),
+    ...Object.fromEntries(Object.entries(env).filter(([name, value]) => omittedDefaults[name] !== value)),
   };
   return Object.fromEntries(
     Object.entries(variables).map(([name, value]) => [
       name,
-      IN_SECONDS.includes(name) ? `${toSeconds(value)}s` : value,
+      SECONDS_VARIABLES.includes(name) ? `${toSeconds(value)}s` : value,
     ]),
   );
 }

@@ -18,14 +18,14 @@ import {
 export type LineProblem = Readonly<{ line: number; text: string }>;
 
 /** The kind of value that is expected at a node. It only affects the advice in the error. */
-type Role = 'key' | 'boolean' | 'text';
+type NodeRole = 'key' | 'boolean' | 'text';
 const BOOLEAN_KEYS = new Set(['once', 'inOrder', 'later', 'existing', 'createApp', 'alerts', 'desk']);
 
 /** `value` must be the result of parsing `source` with `parseYamlOrJson`. */
 export function portabilityProblems(source: string, value: unknown): LineProblem[] {
   const lines = source.split(/\r\n?|\n/);
   const lineCounter = new LineCounter();
-  const [document, second] = parseAllDocuments(lines.join('\n'), {
+  const [document, secondDocument] = parseAllDocuments(lines.join('\n'), {
     lineCounter,
     merge: true,
     uniqueKeys: false,
@@ -38,8 +38,8 @@ export function portabilityProblems(source: string, value: unknown): LineProblem
   const report = (offset = 0, text?: string): void => {
     if (text !== undefined) problems.push({ line: lineCounter.linePos(offset).line, text });
   };
-  if (second !== undefined)
-    report(second.range[0], 'Terraform cannot read a second YAML document. Remove the --- line');
+  if (secondDocument !== undefined)
+    report(secondDocument.range[0], 'Terraform cannot read a second YAML document. Remove the --- line');
   if (document === undefined) return problems;
   visit(document, {
     Node(role, node, ancestors) {
@@ -48,9 +48,11 @@ export function portabilityProblems(source: string, value: unknown): LineProblem
       report(node.range?.[0], checkNode(node, role === 'key' ? 'key' : takesBoolean ? 'boolean' : 'text'));
     },
   });
-  const comment = lines.findIndex((line) => /(?:^|[\s,{])\/[/*]/.test(line));
-  if (comment >= 0 && (document.errors.length > 0 || !isDeepStrictEqual(document.toJS(), value))) {
-    return [{ line: comment + 1, text: 'Terraform cannot read // or /* comments. Start a comment with #' }];
+  const commentLineIndex = lines.findIndex((line) => /(?:^|[\s,{])\/[/*]/.test(line));
+  if (commentLineIndex >= 0 && (document.errors.length > 0 || !isDeepStrictEqual(document.toJS(), value))) {
+    return [
+      { line: commentLineIndex + 1, text: 'Terraform cannot read // or /* comments. Start a comment with #' },
+    ];
   }
   return problems;
 }
@@ -66,7 +68,7 @@ function checkLine(line: string, isFlow: boolean): string | undefined {
   return line.startsWith('%') ? 'Terraform cannot read every % directive. Remove this line' : undefined;
 }
 
-function checkNode(node: Node, role: Role): string | undefined {
+function checkNode(node: Node, role: NodeRole): string | undefined {
   if (node.tag !== undefined) return 'Terraform reads YAML tags such as !!str differently. Remove the tag';
   if (/[^\w-]/.test(node.anchor ?? ''))
     return `Terraform cannot read the anchor &${node.anchor}. Use only letters, digits, - and _`;
@@ -80,26 +82,27 @@ function checkNode(node: Node, role: Role): string | undefined {
     : 'in Terraform, << overrides the keys before it. Make << the first key of this map';
 }
 
-function checkScalar({ type, source = '', value }: Scalar, role: Role): string | undefined {
+function checkScalar({ type, source = '', value }: Scalar, role: NodeRole): string | undefined {
   if (type?.startsWith('BLOCK'))
     return 'Terraform may convert text after | or >. Write it on one line, in quotes';
   if (!source.isWellFormed() || source !== source.normalize())
     return 'Terraform would change the Unicode form of this text. Retype its accented letters';
   if (type !== 'PLAIN') return undefined;
-  const quote = `Write ${JSON.stringify(source.slice(0, 60))} in quotes`;
+  const quoteAdvice = `Write ${JSON.stringify(source.slice(0, 60))} in quotes`;
   if (/^(?:y|n|yes|no|on|off)$/i.test(source)) {
     const boolean = /^(?:y|on)/i.test(source);
-    return `Terraform reads ${source} as ${boolean}, but other YAML parsers read it as text. ${role === 'boolean' ? `Write ${boolean}` : quote}`;
+    return `Terraform reads ${source} as ${boolean}, but other YAML parsers read it as text. ${role === 'boolean' ? `Write ${boolean}` : quoteAdvice}`;
   }
   if (/^[“”„‘’]/.test(source)) return 'YAML does not read curly quotes as quotes. Use straight quotes';
-  if (/^\d{4}-\d\d?-\d\d?(?:$|[Tt ])/.test(source)) return `Terraform reads this value as a date. ${quote}`;
-  if (source.includes('?')) return `Terraform cannot read a ? everywhere. ${quote}`;
+  if (/^\d{4}-\d\d?-\d\d?(?:$|[Tt ])/.test(source))
+    return `Terraform reads this value as a date. ${quoteAdvice}`;
+  if (source.includes('?')) return `Terraform cannot read a ? everywhere. ${quoteAdvice}`;
   if (role === 'key')
     return typeof value === 'string' || source === '<<'
       ? undefined
-      : `this key is not read as text. ${quote}`;
-  const isRespelt = typeof value === 'number' && !(/^-?[\d.]+$/.test(source) && String(value) === source);
-  return isRespelt
+      : `this key is not read as text. ${quoteAdvice}`;
+  const isReformatted = typeof value === 'number' && !(/^-?[\d.]+$/.test(source) && String(value) === source);
+  return isReformatted
     ? `this number would be passed on in another spelling. Use plain digits, or put it in quotes`
     : undefined;
 }

@@ -1,5 +1,5 @@
 /** Applies the rules and the warnings of the config model to the functions and subscribers of a file. */
-import { chainWarnings, describeFinding, evaluate, fileRules, ownWarnings } from '../model/index.js';
+import { chainWarnings, describeFinding, evaluate, fileRules, consumerWarnings } from '../model/index.js';
 import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
 
 type Consumer = Readonly<{
@@ -51,7 +51,7 @@ export const configWarnings = (config: Config): string[] =>
   consumersOf(config).flatMap((consumer) => {
     const { name, topic, settings } = consumer;
     return [
-      ...ownWarnings(name, settings),
+      ...consumerWarnings(name, settings),
       ...chainWarnings(name, settings, publishersTo(config, topic)),
     ].map(({ key, text }) => `${config.locate(keysOf(consumer, key))}: warning: ${text}`);
   });

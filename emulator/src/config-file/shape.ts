@@ -9,7 +9,7 @@ import { explainUnsettable } from './variables.ts';
 const schema = createRequire(import.meta.url)(CONFIG_SCHEMA) as Schema;
 
 /** Errors with these keywords only wrap the more specific errors of a child value. */
-const SUMMARIES = new Set([
+const WRAPPER_KEYWORDS = new Set([
   '$ref',
   'allOf',
   'if',
@@ -26,20 +26,20 @@ const TYPE_ADVICE: Readonly<Record<string, string>> = {
   boolean: 'Use true or false, without quotes',
 };
 
-export function shapeProblems(file: unknown): Problem[] {
+export function schemaProblems(file: unknown): Problem[] {
   const { errors } = new Validator(schema, '7', false).validate(file);
   const rules = new Map<string, OutputUnit>();
   // The validator reports `required` and `additionalProperties` once for each key, but `explain` covers all keys.
   for (const error of errors) rules.set(`${error.instanceLocation} ${error.keywordLocation}`, error);
   return [...rules.values()]
-    .filter(({ keyword }) => !SUMMARIES.has(keyword))
+    .filter(({ keyword }) => !WRAPPER_KEYWORDS.has(keyword))
     .flatMap((error) => explain(error, file));
 }
 
 function explain({ keyword, keywordLocation, instanceLocation }: OutputUnit, file: unknown): Problem[] {
   const keys = keysOf(instanceLocation);
   const rule = ruleAt(keysOf(keywordLocation).slice(0, -1));
-  const value = keys.reduce(member, file);
+  const value = keys.reduce(getMember, file);
   if (keyword === 'additionalProperties') {
     if (rule.additionalProperties !== false) return [];
     return unknownKeys(value, rule).map((key) => ({
@@ -48,12 +48,12 @@ function explain({ keyword, keywordLocation, instanceLocation }: OutputUnit, fil
     }));
   }
   if (keyword === 'required') {
-    const missing = (rule.required ?? []).filter((key) => member(value, key) === undefined);
+    const missing = (rule.required ?? []).filter((key) => getMember(value, key) === undefined);
     return missing.map((key) => ({ keys, text: `${nameOf(keys)} needs the key "${key}"` }));
   }
   const subject = keywordLocation.includes('/propertyNames/')
-    ? `${show(keys.at(-1))} is not a valid name in ${nameOf(keys.slice(0, -1))}`
-    : `${nameOf(keys)} is ${show(value)}`;
+    ? `${formatValue(keys.at(-1))} is not a valid name in ${nameOf(keys.slice(0, -1))}`
+    : `${nameOf(keys)} is ${formatValue(value)}`;
   return [{ keys, text: `${subject}. ${advise(rule, value)}` }];
 }
 
@@ -67,15 +67,15 @@ function unknownKeys(value: unknown, { properties = {}, patternProperties = {} }
 function explainKey(key: string, parent: Keys, rule: Schema): string {
   const isVariable = parent.at(-1) === 'env';
   const reason = isVariable ? explainUnsettable(key) : undefined;
-  if (reason !== undefined) return `${show(key)} cannot be set in ${nameOf(parent)}: ${reason}`;
-  const known = Object.keys(rule.properties ?? {});
+  if (reason !== undefined) return `${formatValue(key)} cannot be set in ${nameOf(parent)}: ${reason}`;
+  const candidates = Object.keys(rule.properties ?? {});
   const fallback = isVariable
     ? 'docs/config-file.md lists the variables'
-    : `The keys are ${known.join(', ')}`;
+    : `The keys are ${candidates.join(', ')}`;
   const advice = /\w[:=]\S/.test(key)
     ? 'Write KEY: VALUE, with a space after the colon'
-    : (suggest(key, known) ?? fallback);
-  return `unknown ${isVariable ? 'variable' : 'key'} ${show(key)} in ${nameOf(parent)}. ${advice}`;
+    : (suggest(key, candidates) ?? fallback);
+  return `unknown ${isVariable ? 'variable' : 'key'} ${formatValue(key)} in ${nameOf(parent)}. ${advice}`;
 }
 
 function advise(rule: Schema, value: unknown): string {
@@ -83,11 +83,11 @@ function advise(rule: Schema, value: unknown): string {
     return (rule['errorMessage'] as string | undefined) ?? TYPE_ADVICE[String(rule.type)] ?? '';
   const values = rule.enum.map(String);
   const suggestion = typeof value === 'string' ? suggest(value, values) : undefined;
-  return suggestion ?? `Use one of ${values.map(show).join(', ')}`;
+  return suggestion ?? `Use one of ${values.map(formatValue).join(', ')}`;
 }
 
-function suggest(word: string, known: readonly string[]): string | undefined {
-  const match = nearest(word.slice(0, MAX_SHOWN), known);
+function suggest(word: string, candidates: readonly string[]): string | undefined {
+  const match = nearest(word.slice(0, MAX_VALUE_LENGTH), candidates);
   return match && `Did you mean "${match}"?`;
 }
 
@@ -105,18 +105,18 @@ const keysOf = (pointer: string): string[] =>
     .slice(1)
     .map((key) => decodeURI(key).replaceAll('~1', '/').replaceAll('~0', '~'));
 
-const member = (value: unknown, key: string): unknown => Reflect.get(value as object, key);
+const getMember = (value: unknown, key: string): unknown => Reflect.get(value as object, key);
 
-const MAX_SHOWN = 60;
+const MAX_VALUE_LENGTH = 60;
 const nameOf = (keys: Keys): string =>
-  keys.map((key) => show(key).replace(/^"([\w-]+)"$/, '$1')).join('.') || 'the file';
+  keys.map((key) => formatValue(key).replace(/^"([\w-]+)"$/, '$1')).join('.') || 'the file';
 
-function show(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value === null) return 'empty';
   if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'a map';
-  const isLong = typeof value === 'string' && value.length > MAX_SHOWN;
+  const isLong = typeof value === 'string' && value.length > MAX_VALUE_LENGTH;
   // Escapes make invisible characters visible.
-  return JSON.stringify(isLong ? `${value.slice(0, MAX_SHOWN)}…` : value).replaceAll(
+  return JSON.stringify(isLong ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value).replaceAll(
     /(?! )[\p{Cf}\p{Z}]/gu,
     (character) => `\\u${character.codePointAt(0)?.toString(16).padStart(4, '0')}`,
   );

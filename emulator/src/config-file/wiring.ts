@@ -1,18 +1,18 @@
 /** Finds mistakes that involve several keys of a config file. */
-import { NAME_SUFFIXES, ORDERING, RESERVED_NAMES } from '../model/index.js';
+import { NAME_SUFFIXES, ORDERING_KINDS, RESERVED_NAMES } from '../model/index.js';
 import { type Config, type FunctionConfig, type Keys, type Problem, targetsOf } from './config.ts';
 import { deriveTopology } from './derive.ts';
 
 export const wiringProblems = (config: Config): Problem[] => [
-  ...reservedNames(config),
-  ...collisions(config),
-  ...loops(config),
-  ...sharedSources(config),
-  ...lostOrder(config),
-  ...republisherConflicts(config),
+  ...findReservedNames(config),
+  ...findNameCollisions(config),
+  ...findTopicLoops(config),
+  ...findSharedSources(config),
+  ...findLostOrdering(config),
+  ...findRepublisherConflicts(config),
 ];
 
-function* reservedNames(config: Config): Generator<Problem> {
+function* findReservedNames(config: Config): Generator<Problem> {
   for (const section of ['functions', 'subscribers'] as const) {
     for (const name of Object.keys(config[section])) {
       if (new RegExp(RESERVED_NAMES).test(name)) {
@@ -26,14 +26,14 @@ function* reservedNames(config: Config): Generator<Problem> {
   }
 }
 
-function* collisions(config: Config): Generator<Problem> {
+function* findNameCollisions(config: Config): Generator<Problem> {
   // `dev` always runs Desk, so the names of its return topics are taken even without `desk: true`.
   const { functions, subscribers } = deriveTopology({ ...config, desk: true });
   const topics = new Map<string | undefined, string>([
     [`republisher${NAME_SUFFIXES.deadLetterTopic}`, 'the dead-letter topic of the republisher'],
   ]);
   for (const [name, each] of [
-    ...functions.map((one) => [one.name, one] as const),
+    ...functions.map((derivedFunction) => [derivedFunction.name, derivedFunction] as const),
     ...Object.entries(subscribers),
   ]) {
     topics.set(each.deadLetterTopic, `the dead-letter topic of ${name}`);
@@ -67,11 +67,12 @@ function* topicMentions({ topics, functions, subscribers }: Config): Generator<r
 const targetKey = ({ kind }: FunctionConfig): string => (kind === 'saga' ? 'steps' : 'to');
 
 /** Reports each loop once, at the function that closes it. */
-function* loops({ functions }: Config): Generator<Problem> {
-  const forwards = new Map<string, readonly string[]>();
+function* findTopicLoops({ functions }: Config): Generator<Problem> {
+  const nextTopics = new Map<string, readonly string[]>();
   for (const [name, each] of Object.entries(functions)) {
-    const path = findPath(forwards, targetsOf(each), each.from);
-    if (path === undefined) forwards.set(each.from, [...(forwards.get(each.from) ?? []), ...targetsOf(each)]);
+    const path = findPath(nextTopics, targetsOf(each), each.from);
+    if (path === undefined)
+      nextTopics.set(each.from, [...(nextTopics.get(each.from) ?? []), ...targetsOf(each)]);
     else {
       const text = `${name} closes a loop of topics: ${[each.from, ...path].join(' -> ')}. Publish to another topic`;
       yield { keys: ['functions', name, targetKey(each)], text };
@@ -80,14 +81,14 @@ function* loops({ functions }: Config): Generator<Problem> {
 }
 
 function findPath(
-  forwards: ReadonlyMap<string, readonly string[]>,
+  nextTopics: ReadonlyMap<string, readonly string[]>,
   starts: readonly string[],
   goal: string,
 ): string[] | undefined {
   // A Map's iterator also visits the entries that the loop adds.
   const previous = new Map<string, string | undefined>(starts.map((topic) => [topic, undefined]));
   for (const topic of previous.keys()) {
-    for (const next of forwards.get(topic) ?? []) if (!previous.has(next)) previous.set(next, topic);
+    for (const next of nextTopics.get(topic) ?? []) if (!previous.has(next)) previous.set(next, topic);
   }
   if (!previous.has(goal)) return undefined;
   const path = [];
@@ -96,7 +97,7 @@ function findPath(
   return path.reverse();
 }
 
-function* sharedSources({ functions, subscribers }: Config): Generator<Problem> {
+function* findSharedSources({ functions, subscribers }: Config): Generator<Problem> {
   const readers = Map.groupBy(
     [
       ...Object.entries(functions).map(([name, { kind, from }]) => ({ name, kind, topic: from })),
@@ -106,26 +107,26 @@ function* sharedSources({ functions, subscribers }: Config): Generator<Problem> 
   );
   for (const [name, { kind, from }] of Object.entries(functions)) {
     if (kind !== 'pipeline' && kind !== 'saga') continue;
-    const other = readers
+    const otherReader = readers
       .get(from)
       ?.find((each) => each.name !== name && (kind === 'pipeline' || each.kind === 'saga'));
-    if (other === undefined) continue;
+    if (otherReader === undefined) continue;
     const reason =
       kind === 'pipeline'
-        ? `${other.name} would receive every delayed message twice, because a pipeline publishes it there again`
+        ? `${otherReader.name} would receive every delayed message twice, because a pipeline publishes it there again`
         : "each would receive the other's replies";
     yield {
       keys: ['functions', name, 'from'],
-      text: `${name} and ${other.name} both read ${from}: ${reason}. Give ${name} its own topic`,
+      text: `${name} and ${otherReader.name} both read ${from}: ${reason}. Give ${name} its own topic`,
     };
   }
 }
 
 /** A subscriber handles messages concurrently, which would undo a function's ordering without any error. */
-function* lostOrder({ functions, subscribers }: Config): Generator<Problem> {
-  const ordering = Object.entries(functions).filter(([, { kind }]) => ORDERING.includes(kind));
+function* findLostOrdering({ functions, subscribers }: Config): Generator<Problem> {
+  const orderingFunctions = Object.entries(functions).filter(([, { kind }]) => ORDERING_KINDS.includes(kind));
   for (const [name, { topic, inOrder, debounce, latest }] of Object.entries(subscribers)) {
-    const [source] = ordering.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
+    const [source] = orderingFunctions.find(([, each]) => targetsOf(each).includes(topic)) ?? [];
     // `debounce` and `latest` do not depend on arrival order.
     if (source === undefined || inOrder || (debounce ?? latest) !== undefined) continue;
     yield {
@@ -135,7 +136,9 @@ function* lostOrder({ functions, subscribers }: Config): Generator<Problem> {
   }
 }
 
-function* republisherConflicts({ republisher: { service, createApp, image } }: Config): Generator<Problem> {
+function* findRepublisherConflicts({
+  republisher: { service, createApp, image },
+}: Config): Generator<Problem> {
   if (image !== undefined && (createApp || service !== 'republisher')) {
     yield {
       keys: ['republisher', 'image'],

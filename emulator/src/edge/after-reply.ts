@@ -7,10 +7,10 @@ import type { Server } from '@grpc/grpc-js';
 import { onCall } from './grpc-timeout.ts';
 
 /**
- * `peer` is the value of `call.getPeer()`. `act` is called asynchronously and exactly once, even if the connection
+ * `peer` is the value of `call.getPeer()`. `callback` is called asynchronously and exactly once, even if the connection
  * fails.
  */
-export type AfterReply = (peer: string, act: () => void) => void;
+export type AfterReply = (peer: string, callback: () => void) => void;
 
 type Session = Readonly<{
   destroyed: boolean;
@@ -23,16 +23,16 @@ type Session = Readonly<{
  * The callbacks that wait for a connection's next PING. Only one PING is sent at a time, because a peer may treat many
  * as an attack.
  */
-type Waiting = { session: Session; acts: (() => void)[]; pinging: boolean };
+type PingState = { session: Session; acts: (() => void)[]; pinging: boolean };
 
 /** The number of event loop turns that @grpc/grpc-js needs to write a reply and its trailers. */
 const REPLY_TURNS = 3;
 /** The timeout for a client that does not acknowledge the PING, because it is stopped or disconnecting. */
-const LONGEST_MS = 100;
+const PING_TIMEOUT_MS = 100;
 
 /** Call this after the HTTP/2 server has been created. Throws like `onCall`. */
-export function afterReplies(server: Server): AfterReply {
-  const connections = new Map<string, Waiting>();
+export function createAfterReply(server: Server): AfterReply {
+  const connections = new Map<string, PingState>();
   onCall(server, (_, stream) => {
     const { session } = stream as Readonly<{ session?: Session }>;
     const { remoteAddress, remotePort } = session?.socket ?? {};
@@ -44,32 +44,32 @@ export function afterReplies(server: Server): AfterReply {
     });
   });
 
-  function ping(waiting: Waiting): void {
-    waiting.pinging = true;
+  function ping(pingState: PingState): void {
+    pingState.pinging = true;
     afterTurns(REPLY_TURNS, () => {
-      const acts = waiting.acts.splice(0);
-      const late = setTimeout(() => done(), LONGEST_MS);
-      let over = false;
+      const callbacks = pingState.acts.splice(0);
+      const timeout = setTimeout(() => done(), PING_TIMEOUT_MS);
+      let isFinished = false;
       const done = (): void => {
-        if (over) return;
-        over = true;
-        clearTimeout(late);
-        if (waiting.acts.length > 0) ping(waiting);
-        else waiting.pinging = false;
-        for (const act of acts) act();
+        if (isFinished) return;
+        isFinished = true;
+        clearTimeout(timeout);
+        if (pingState.acts.length > 0) ping(pingState);
+        else pingState.pinging = false;
+        for (const callback of callbacks) callback();
       };
-      if (waiting.session.destroyed || !waiting.session.ping(done)) done();
+      if (pingState.session.destroyed || !pingState.session.ping(done)) done();
     });
   }
 
-  return (peer, act) => {
-    const waiting = connections.get(peer);
-    if (waiting === undefined) return afterTurns(REPLY_TURNS, act);
-    waiting.acts.push(act);
-    if (!waiting.pinging) ping(waiting);
+  return (peer, callback) => {
+    const pingState = connections.get(peer);
+    if (pingState === undefined) return afterTurns(REPLY_TURNS, callback);
+    pingState.acts.push(callback);
+    if (!pingState.pinging) ping(pingState);
   };
 }
 
-function afterTurns(turns: number, act: () => void): void {
-  setImmediate(() => (turns > 1 ? afterTurns(turns - 1, act) : act()));
+function afterTurns(turns: number, callback: () => void): void {
+  setImmediate(() => (turns > 1 ? afterTurns(turns - 1, callback) : callback()));
 }

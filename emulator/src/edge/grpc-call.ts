@@ -9,7 +9,7 @@ import {
   type ServiceDefinition,
 } from '@grpc/grpc-js';
 
-export type Caller = Readonly<{
+export type GrpcClient = Readonly<{
   /** Resolves with the response, or with all responses of a stream. Rejects with the server's ServiceError. */
   call(method: string, request: object): Promise<unknown>;
   /** Opens a bidirectional stream without a deadline. */
@@ -17,8 +17,12 @@ export type Caller = Readonly<{
   close(): void;
 }>;
 
-/** `target` is `host:port` or a loopback port. `limitMs` is the deadline of each call. */
-export function caller(target: number | string, definition: ServiceDefinition, limitMs = 10_000): Caller {
+/** `target` is `host:port` or a loopback port. `timeoutMs` is the deadline of each call. */
+export function createGrpcClient(
+  target: number | string,
+  definition: ServiceDefinition,
+  timeoutMs = 10_000,
+): GrpcClient {
   const address = typeof target === 'number' ? `127.0.0.1:${target}` : target;
   const client = new Client(address, credentials.createInsecure(), {
     // Matches the servers' send limit (see grpc-server.ts).
@@ -34,16 +38,16 @@ export function caller(target: number | string, definition: ServiceDefinition, l
   return {
     async call(method, request) {
       const [path, encode, decode] = codecOf(method);
-      const options = { deadline: Date.now() + limitMs };
-      const asked = [path, asIs, asIs, encode(request), metadataOf(), options] as const;
+      const options = { deadline: Date.now() + timeoutMs };
+      const requestArgs = [path, passThrough, passThrough, encode(request), metadataOf(), options] as const;
       if (definition[method]?.responseStream) {
         return await client
-          .makeServerStreamRequest(...asked)
+          .makeServerStreamRequest(...requestArgs)
           .map((bytes: Buffer): unknown => decode(bytes))
           .toArray();
       }
       const reply = await new Promise<Buffer>((resolve, reject) => {
-        client.makeUnaryRequest(...asked, (error, bytes) =>
+        client.makeUnaryRequest(...requestArgs, (error, bytes) =>
           bytes === undefined ? reject(error) : resolve(bytes),
         );
       });
@@ -58,7 +62,7 @@ export function caller(target: number | string, definition: ServiceDefinition, l
  * Calls carry encoded bytes instead of message objects, because V8 keeps a finished call until its next full garbage
  * collection.
  */
-const asIs = (bytes: Buffer): Buffer => bytes;
+const passThrough = (bytes: Buffer): Buffer => bytes;
 
 /** Google's server clients send this header to emulators. Without it, Google's Firestore emulator lists nothing. */
 const metadataOf = (headers = {}): Metadata =>

@@ -9,21 +9,21 @@ import {
   type UntypedHandleCall,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { type AfterReply, afterReplies } from './after-reply.ts';
+import { type AfterReply, createAfterReply } from './after-reply.ts';
 import { boundDeadlines, onCall } from './grpc-timeout.ts';
-import { onProtocol, restServer } from './http.ts';
+import { detectProtocol, restServer } from './http.ts';
 import type { Definition, Rpc } from './protos.ts';
-import { type RestHandler, restOver } from './rest.ts';
+import { type RestHandler, createRestGateway } from './rest.ts';
 import { countUnimplemented, methodOf } from './unimplemented.ts';
-import { refusingUnknownFields } from './unknown-fields.ts';
+import { withUnknownFieldCheck } from './unknown-fields.ts';
 
 /** Larger than any response. A Pub/Sub message can have 10 MB. */
-const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 /**
  * The services check request sizes themselves and return INVALID_ARGUMENT. Clients would retry RESOURCE_EXHAUSTED
  * forever.
  */
-const ANY_SIZE = -1;
+const UNLIMITED_SIZE = -1;
 
 export type RunningServer = Readonly<{
   /** `host:port`, in the format of the emulator environment variables. */
@@ -77,12 +77,12 @@ export async function serve(
   { onDisconnect = () => {}, intercept, emulatorPaths }: ServeOptions = {},
 ): Promise<GrpcServer> {
   const server = new Server({
-    'grpc.max_receive_message_length': ANY_SIZE,
-    'grpc.max_send_message_length': MAX_ANSWER_BYTES,
+    'grpc.max_receive_message_length': UNLIMITED_SIZE,
+    'grpc.max_send_message_length': MAX_RESPONSE_BYTES,
   });
   const sockets = new Map<string, Socket>();
   const cut = (peer: string): void => void sockets.get(peer)?.destroy();
-  const missing = countUnimplemented();
+  const unimplementedCounter = countUnimplemented();
   const implemented = new Set<string>();
   for (const [definition, implementation] of services) {
     const handlers: UntypedServiceImplementation = {};
@@ -90,46 +90,47 @@ export async function serve(
       const handler = implementation[name] ?? implementation[method.originalName ?? name];
       if (handler === undefined) continue;
       implemented.add(method.path);
-      const watched = missing.watched(method.path, method, handler);
-      handlers[name] = intercept === undefined ? watched : intercept(name, method, watched, cut);
+      const countingHandler = unimplementedCounter.watched(method.path, method, handler);
+      handlers[name] =
+        intercept === undefined ? countingHandler : intercept(name, method, countingHandler, cut);
     }
-    server.addService(refusingUnknownFields(definition), handlers);
+    server.addService(withUnknownFieldCheck(definition), handlers);
   }
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   boundDeadlines(server);
-  const afterReply = afterReplies(server);
+  const afterReply = createAfterReply(server);
   onCall(server, ({ ':path': path }) => {
-    if (typeof path === 'string' && !implemented.has(path)) missing.count(methodOf(path));
+    if (typeof path === 'string' && !implemented.has(path)) unimplementedCounter.count(methodOf(path));
   });
   const http = restServer(
     async (...request) => (await emulatorPaths?.(...request)) ?? rest.handle(...request),
   );
   /** Connections that were not passed to @grpc/grpc-js, which therefore does not close them. */
-  const others = new Set<Socket>();
+  const nonGrpcSockets = new Set<Socket>();
   const listener = createServer((socket) => {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
     sockets.set(peer, socket);
-    others.add(socket);
+    nonGrpcSockets.add(socket);
     socket.once('close', () => {
       sockets.delete(peer);
-      others.delete(socket);
+      nonGrpcSockets.delete(socket);
       onDisconnect(peer);
     });
-    onProtocol(socket, (isHttp2) => {
+    detectProtocol(socket, (isHttp2) => {
       if (!isHttp2) return void http.emit('connection', socket);
-      others.delete(socket);
+      nonGrpcSockets.delete(socket);
       injector.injectConnection(socket);
     });
   });
-  const bound = await listen(listener, port);
-  const address = `127.0.0.1:${bound}`;
-  const rest = restOver(address, Object.assign({}, ...services.map(([definition]) => definition)));
+  const boundPort = await listen(listener, port);
+  const address = `127.0.0.1:${boundPort}`;
+  const rest = createRestGateway(address, Object.assign({}, ...services.map(([definition]) => definition)));
   let closing: Promise<void> | undefined;
   return {
     address,
     rest: rest.handle,
-    port: bound,
-    unimplemented: missing.counts,
+    port: boundPort,
+    unimplemented: unimplementedCounter.counts,
     afterReply,
     down() {
       const closed = new Promise<void>((resolve) => listener.close(() => resolve()));
@@ -137,7 +138,7 @@ export async function serve(
       return closed;
     },
     async up() {
-      if (closing === undefined && !listener.listening) await listen(listener, bound);
+      if (closing === undefined && !listener.listening) await listen(listener, boundPort);
     },
     isDown: () => closing === undefined && !listener.listening,
     close() {
@@ -145,7 +146,7 @@ export async function serve(
         listener.close(() => resolve());
         server.forceShutdown();
         rest.close();
-        for (const socket of others) socket.destroy();
+        for (const socket of nonGrpcSockets) socket.destroy();
       });
       return closing;
     },

@@ -6,7 +6,7 @@
  */
 import type { Server } from '@grpc/grpc-js';
 
-const MILLISECONDS: Readonly<Record<string, number>> = {
+const MS_PER_UNIT: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
   S: 1_000,
@@ -16,13 +16,13 @@ const MILLISECONDS: Readonly<Record<string, number>> = {
 };
 
 /** The whole seconds in 2^31 - 1 ms (24.8 days). A client with a longer deadline enforces it itself. */
-const LONGEST_SECONDS = 2_147_483;
+const MAX_TIMEOUT_SECONDS = 2_147_483;
 
 /** Caps a `grpc-timeout` header value at the safe maximum. A malformed value is returned unchanged. */
 export function boundedTimeout(value: string): string {
   const [, digits, unit = ''] = /^(\d{1,8})\s*([HMSmun])$/.exec(value) ?? [];
-  const milliseconds = Number(digits) * (MILLISECONDS[unit] ?? 0);
-  return milliseconds > LONGEST_SECONDS * 1_000 ? `${LONGEST_SECONDS}S` : value;
+  const milliseconds = Number(digits) * (MS_PER_UNIT[unit] ?? 0);
+  return milliseconds > MAX_TIMEOUT_SECONDS * 1_000 ? `${MAX_TIMEOUT_SECONDS}S` : value;
 }
 
 /** Caps the deadline of every later call to the server. Throws like `onCall`. */
@@ -34,20 +34,20 @@ export function boundDeadlines(server: Server): void {
 }
 
 /**
- * Passes the headers and HTTP/2 stream of every later call to `look`, before @grpc/grpc-js reads them. Call this after
+ * Passes the headers and HTTP/2 stream of every later call to `inspectCall`, before @grpc/grpc-js reads them. Call this after
  * the HTTP/2 server has been created. Throws if @grpc/grpc-js no longer has its `http2Servers` field.
  */
 export function onCall(
   server: Server,
-  look: (headers: Record<string, unknown>, stream: unknown) => void,
+  inspectCall: (headers: Record<string, unknown>, stream: unknown) => void,
 ): void {
   const servers: unknown = Reflect.get(server, 'http2Servers');
   if (!(servers instanceof Map) || servers.size === 0) {
     throw new Error('this version of @grpc/grpc-js has no http2Servers: look again at how it takes calls');
   }
-  for (const each of servers.keys() as Iterable<StreamSource>) {
+  for (const http2Server of servers.keys() as Iterable<StreamSource>) {
     // Runs before the @grpc/grpc-js listener, which reads the same headers object.
-    each.prependListener('stream', (stream, headers) => look(headers, stream));
+    http2Server.prependListener('stream', (stream, headers) => inspectCall(headers, stream));
   }
 }
 

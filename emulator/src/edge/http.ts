@@ -5,9 +5,9 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { refusedForeign } from '../web-guard.ts';
+import { rejectIfCrossSite } from '../web-guard.ts';
 import { forEach, runInTurns } from '../steps.ts';
-import { type RestAnswer, restError } from './rest-error.ts';
+import { type RestResponse, restError } from './rest-error.ts';
 import type { RestHandler } from './rest.ts';
 import { invalidArgument, notFound } from './status.ts';
 
@@ -18,19 +18,19 @@ export const MAX_BODY_BYTES = 16 * 1024 * 1024;
 const PREFACE = 'PRI';
 
 /** Peeks at a connection's first bytes and reports whether the client uses HTTP/2. */
-export function onProtocol(socket: Socket, take: (isHttp2: boolean) => void): void {
-  const look = (): void => {
-    const first = socket.read(PREFACE.length) as Buffer | null;
-    if (first === null) return;
-    socket.off('readable', look).unshift(first);
-    take(first.toString('latin1') === PREFACE);
+export function detectProtocol(socket: Socket, onDetected: (isHttp2: boolean) => void): void {
+  const peek = (): void => {
+    const firstBytes = socket.read(PREFACE.length) as Buffer | null;
+    if (firstBytes === null) return;
+    socket.off('readable', peek).unshift(firstBytes);
+    onDetected(firstBytes.toString('latin1') === PREFACE);
   };
-  socket.on('readable', look).on('error', () => socket.destroy());
+  socket.on('readable', peek).on('error', () => socket.destroy());
 }
 
 /** Creates a server that does not listen. Pass it connections with `emit('connection', socket)`. */
 export function restServer(handle: RestHandler): Server {
-  async function answer(request: IncomingMessage): Promise<RestAnswer> {
+  async function handleRequest(request: IncomingMessage): Promise<RestResponse> {
     const { method = 'GET', url = '/' } = request;
     const [path = '/', query = ''] = url.split(/\?(.*)/, 2);
     const body = await readBody(request, MAX_BODY_BYTES);
@@ -40,9 +40,9 @@ export function restServer(handle: RestHandler): Server {
     );
   }
   return createServer({ keepAliveTimeout: 0 }, (request, response) => {
-    if (refusedForeign(request, response)) return;
+    if (rejectIfCrossSite(request, response)) return;
     if (request.url === '/') return void response.end('Ok\n');
-    answer(request)
+    handleRequest(request)
       .catch(restError)
       .then(({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
@@ -67,7 +67,7 @@ export async function readBody(request: IncomingMessage, limit: number): Promise
   if (size > limit) return undefined;
   // Copies in steps, because Buffer.concat would block the event loop for a saved state of hundreds of megabytes.
   const body = Buffer.allocUnsafe(size);
-  let filled = 0;
-  await runInTurns(forEach(chunks, (chunk) => (filled += chunk.copy(body, filled))));
+  let offset = 0;
+  await runInTurns(forEach(chunks, (chunk) => (offset += chunk.copy(body, offset))));
   return body;
 }

@@ -8,27 +8,27 @@ export type Duration = Timestamp;
 
 const RFC_3339 =
   /^(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:\.(\d{1,9}))?(?:[Zz]|([+-])(\d\d):(\d\d))$/;
-const SECONDS = /^(-?)(\d{1,12})(?:\.(\d{1,9}))?s$/;
+const DURATION_PATTERN = /^(-?)(\d{1,12})(?:\.(\d{1,9}))?s$/;
 
 export function readTimestamp(text: string): Timestamp | undefined {
-  const found = RFC_3339.exec(text);
-  if (found === null) return undefined;
-  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = found.slice(1, 7).map(Number);
-  const [, , , , , , , fraction = '', sign, hours, minutes] = found;
+  const match = RFC_3339.exec(text);
+  if (match === null) return undefined;
+  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = match.slice(1, 7).map(Number);
+  const [, , , , , , , fraction = '', sign, hours, minutes] = match;
   // Date.UTC is avoided, because it maps years below 100 to the twentieth century.
-  const at = new Date(0).setUTCFullYear(year, month - 1, day);
+  const midnightMs = new Date(0).setUTCFullYear(year, month - 1, day);
   // An invalid date such as 30 February rolls over into the next month, so the day is checked.
-  const isDay = month >= 1 && month <= 12 && new Date(at).getUTCDate() === day;
-  if (!isDay || hour > 23 || minute > 59 || second > 59) return undefined;
+  const isValidDate = month >= 1 && month <= 12 && new Date(midnightMs).getUTCDate() === day;
+  if (!isValidDate || hour > 23 || minute > 59 || second > 59) return undefined;
   const offset = sign === undefined ? 0 : Number(`${sign}1`) * (Number(hours) * 3600 + Number(minutes) * 60);
   return {
-    seconds: String(at / 1000 + (hour * 60 + minute) * 60 + second - offset),
+    seconds: String(midnightMs / 1000 + (hour * 60 + minute) * 60 + second - offset),
     nanos: nanosOf(fraction),
   };
 }
 
 export function readDuration(text: string): Duration | undefined {
-  const [, sign, seconds, fraction = ''] = SECONDS.exec(text) ?? [];
+  const [, sign, seconds, fraction = ''] = DURATION_PATTERN.exec(text) ?? [];
   if (seconds === undefined) return undefined;
   // `|| 0` avoids negative zero.
   return { seconds: `${sign}${seconds}`, nanos: Number(`${sign}${nanosOf(fraction)}`) || 0 };

@@ -32,66 +32,68 @@ export function fieldAt(type: protobuf.Type, path: string): protobuf.Field | und
     : undefined;
 }
 
-/** Converts JSON to the form that the serializer accepts. `at` is the current field path, for error messages. */
-export function fromJson(type: protobuf.Type, json: unknown, at = ''): Message {
-  if (!isObject(json)) throw invalidValue(json, at);
+/** Converts JSON to the form that the serializer accepts. `fieldPath` is the current field path, for error messages. */
+export function fromJson(type: protobuf.Type, json: unknown, fieldPath = ''): Message {
+  if (!isObject(json)) throw invalidValue(json, fieldPath);
   const message: Message = {};
-  const where = at === '' ? '' : ` at '${at}'`;
+  const locationSuffix = fieldPath === '' ? '' : ` at '${fieldPath}'`;
   for (const [name, value] of Object.entries(json)) {
     const field = name.includes('.') ? undefined : fieldAt(type, name);
     if (field === undefined) {
-      throw invalidPayload(`Unknown name ${JSON.stringify(name)}${where}: Cannot find field.`);
+      throw invalidPayload(`Unknown name ${JSON.stringify(name)}${locationSuffix}: Cannot find field.`);
     }
     if (value === null && kindOf(field) !== 'NullValue') continue;
     if (field.partOf?.oneof.some((other) => other in message)) {
-      throw invalidPayload(`Oneof field '${snakeCase(field.partOf.name)}'${where} is already set.`);
+      throw invalidPayload(`Oneof field '${snakeCase(field.partOf.name)}'${locationSuffix} is already set.`);
     }
-    message[field.name] = readField(field, value, `${at}${at && '.'}${snakeCase(field.name)}`);
+    message[field.name] = readField(field, value, `${fieldPath}${fieldPath && '.'}${snakeCase(field.name)}`);
   }
   return message;
 }
 
-function readField(field: protobuf.Field, json: unknown, at: string): unknown {
-  const one = (item: unknown): unknown => {
-    const value = readValue(field, item, at);
-    if (value === undefined) throw invalidValue(item, at);
+function readField(field: protobuf.Field, json: unknown, fieldPath: string): unknown {
+  const readItem = (item: unknown): unknown => {
+    const value = readValue(field, item, fieldPath);
+    if (value === undefined) throw invalidValue(item, fieldPath);
     return value;
   };
-  if (!field.map && !field.repeated) return one(json);
-  if (field.map && isObject(json)) return mapValues(json, one);
-  if (field.repeated && Array.isArray(json)) return json.map(one);
-  throw invalidValue(json, at);
+  if (!field.map && !field.repeated) return readItem(json);
+  if (field.map && isObject(json)) return mapValues(json, readItem);
+  if (field.repeated && Array.isArray(json)) return json.map(readItem);
+  throw invalidValue(json, fieldPath);
 }
 
 /** Returns undefined if the value does not have the field's type. */
-function readValue(field: protobuf.Field, json: unknown, at: string): unknown {
+function readValue(field: protobuf.Field, json: unknown, fieldPath: string): unknown {
   const { resolvedType: type } = field;
   const kind = kindOf(field);
   if (type instanceof protobuf.Enum) {
-    const given = kind === 'NullValue' ? (json ?? 0) : json;
-    return Object.entries(type.values).find(([name, number]) => given === name || given === number)?.[0];
+    const enumInput = kind === 'NullValue' ? (json ?? 0) : json;
+    return Object.entries(type.values).find(
+      ([name, number]) => enumInput === name || enumInput === number,
+    )?.[0];
   }
-  if (type !== null && kind === 'message') return fromJson(type, json, at);
-  const wrapped = wrappedIn(field);
-  if (wrapped !== undefined) return { value: readField(wrapped, json, at) };
+  if (type !== null && kind === 'message') return fromJson(type, json, fieldPath);
+  const wrappedField = wrappedFieldOf(field);
+  if (wrappedField !== undefined) return { value: readField(wrappedField, json, fieldPath) };
   if (kind === 'bool' && typeof json === 'boolean') return json;
-  if (typeof json === 'number') return NUMBERS[kind]?.(Object.is(json, -0) ? '-0' : String(json));
-  return typeof json === 'string' ? (NUMBERS[kind] ?? TEXTS[kind])?.(json) : undefined;
+  if (typeof json === 'number') return NUMBER_READERS[kind]?.(Object.is(json, -0) ? '-0' : String(json));
+  return typeof json === 'string' ? (NUMBER_READERS[kind] ?? STRING_READERS[kind])?.(json) : undefined;
 }
 
 type Readers = Readonly<Record<string, (text: string) => unknown>>;
 
-const fits = (bits: number, text: string): boolean =>
+const fitsInBits = (bits: number, text: string): boolean =>
   /^-?\d{1,19}$/.test(text) && BigInt.asIntN(bits, BigInt(text)) === BigInt(text);
 
-const NUMBERS: Readers = {
-  int32: (text) => (fits(32, text) ? Number(text) : undefined),
-  int64: (text) => (fits(64, text) ? text : undefined),
+const NUMBER_READERS: Readers = {
+  int32: (text) => (fitsInBits(32, text) ? Number(text) : undefined),
+  int64: (text) => (fitsInBits(64, text) ? text : undefined),
   double: (text) =>
     /^(?:NaN|-?Infinity|-?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?)$/.test(text) ? Number(text) : undefined,
 };
 
-const TEXTS: Readers = {
+const STRING_READERS: Readers = {
   string: (text) => text,
   /** Google's guide to pulling over REST sends `"returnImmediately": "false"`. */
   bool: (text) => [true, false].find((value) => String(value) === text),
@@ -112,9 +114,9 @@ export function toJson(type: protobuf.Type, message: object, enumsAsInts = false
   for (const field of type.fieldsArray) {
     const value = (message as Message)[field.name];
     if (value === null || value === undefined || (field.partOf === null && isDefault(field, value))) continue;
-    const one = (item: unknown): unknown => writeValue(field, item, enumsAsInts);
-    if (field.map) json[field.name] = mapValues(value, one);
-    else json[field.name] = Array.isArray(value) ? value.map(one) : one(value);
+    const writeItem = (item: unknown): unknown => writeValue(field, item, enumsAsInts);
+    if (field.map) json[field.name] = mapValues(value, writeItem);
+    else json[field.name] = Array.isArray(value) ? value.map(writeItem) : writeItem(value);
   }
   return json;
 }
@@ -137,7 +139,7 @@ function writeValue(field: protobuf.Field, value: unknown, enumsAsInts: boolean)
   if (kind === 'double' && !Number.isFinite(value)) return String(value);
   if (type === null) return value;
   if (type instanceof protobuf.Enum) return enumsAsInts ? type.values[value as string] : value;
-  if (wrappedIn(field) !== undefined) return (value as Message)['value'];
+  if (wrappedFieldOf(field) !== undefined) return (value as Message)['value'];
   const json = toJson(type, value as object, enumsAsInts);
   if (kind === 'Struct') return json['fields'] ?? {};
   if (kind === 'ListValue') return json['values'] ?? [];
@@ -145,7 +147,7 @@ function writeValue(field: protobuf.Field, value: unknown, enumsAsInts: boolean)
 }
 
 /** Returns the value field of a wrapper type such as Int32Value, which JSON represents without the wrapper. */
-const wrappedIn = (field: protobuf.Field): protobuf.Field | undefined =>
+const wrappedFieldOf = (field: protobuf.Field): protobuf.Field | undefined =>
   field.resolvedType instanceof protobuf.Type && kindOf(field).endsWith('Value')
     ? field.resolvedType.fields['value']
     : undefined;
@@ -153,13 +155,13 @@ const wrappedIn = (field: protobuf.Field): protobuf.Field | undefined =>
 export const isObject = (json: unknown): json is Message =>
   typeof json === 'object' && json !== null && !Array.isArray(json);
 
-const mapValues = (map: object, change: (value: unknown) => unknown): Message =>
-  Object.fromEntries(Object.entries(map).map(([key, value]) => [key, change(value)]));
+const mapValues = (map: object, transform: (value: unknown) => unknown): Message =>
+  Object.fromEntries(Object.entries(map).map(([key, value]) => [key, transform(value)]));
 
-export const invalidPayload = (why: string): StatusError =>
-  invalidArgument(`Invalid JSON payload received. ${why}`);
+export const invalidPayload = (reason: string): StatusError =>
+  invalidArgument(`Invalid JSON payload received. ${reason}`);
 
-const invalidValue = (json: unknown, at: string): StatusError =>
-  at === ''
+const invalidValue = (json: unknown, fieldPath: string): StatusError =>
+  fieldPath === ''
     ? invalidPayload('The root must be an object.')
-    : invalidArgument(`Invalid value at '${at}', ${JSON.stringify(json)?.slice(0, 200)}`);
+    : invalidArgument(`Invalid value at '${fieldPath}', ${JSON.stringify(json)?.slice(0, 200)}`);

@@ -22,7 +22,7 @@ export type Definition = Readonly<Record<string, Rpc>>;
  * The decoded format that handlers receive: camel case, 64-bit integers as strings, enums as names, and defaults filled
  * in.
  */
-const FORM = { longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true };
+const DECODE_OPTIONS = { longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true };
 
 /** Maps a proto folder to the package that ships it. All other protos come from google-gax. */
 const PACKAGES = [
@@ -31,20 +31,21 @@ const PACKAGES = [
   ['google/cloud/tasks/', '@google-cloud/tasks'],
 ] as const;
 
-const PUBSUB = 'google/pubsub/v1/pubsub.proto';
-const TASKS = 'google/cloud/tasks/v2/cloudtasks.proto';
+const PUBSUB_PROTO = 'google/pubsub/v1/pubsub.proto';
+const TASKS_PROTO = 'google/cloud/tasks/v2/cloudtasks.proto';
 
 export const pubsubServiceDefinitions = () => ({
-  publisher: serviceOf(PUBSUB, 'google.pubsub.v1.Publisher'),
-  subscriber: serviceOf(PUBSUB, 'google.pubsub.v1.Subscriber'),
-  schemaService: serviceOf(PUBSUB, 'google.pubsub.v1.SchemaService'),
+  publisher: serviceOf(PUBSUB_PROTO, 'google.pubsub.v1.Publisher'),
+  subscriber: serviceOf(PUBSUB_PROTO, 'google.pubsub.v1.Subscriber'),
+  schemaService: serviceOf(PUBSUB_PROTO, 'google.pubsub.v1.SchemaService'),
   iamPolicy: serviceOf('google/iam/v1/iam_policy.proto', 'google.iam.v1.IAMPolicy'),
 });
 
 export const firestoreDefinition = (): Definition =>
   serviceOf('google/firestore/v1/firestore.proto', 'google.firestore.v1.Firestore');
 
-export const cloudTasksDefinition = (): Definition => serviceOf(TASKS, 'google.cloud.tasks.v2.CloudTasks');
+export const cloudTasksDefinition = (): Definition =>
+  serviceOf(TASKS_PROTO, 'google.cloud.tasks.v2.CloudTasks');
 
 /**
  * Returns all methods of one server. Pub/Sub's four services can be merged, because their method names are distinct.
@@ -56,9 +57,9 @@ export function definitionOf(server: 'pubsub' | 'firestore' | 'tasks'): Definiti
 
 /** Looks up a message type by its short name, such as `Topic`. */
 export const pubsubType = (name: string): protobuf.Type =>
-  load(PUBSUB).lookupType(`google.pubsub.v1.${name}`);
+  load(PUBSUB_PROTO).lookupType(`google.pubsub.v1.${name}`);
 export const tasksType = (name: string): protobuf.Type =>
-  load(TASKS).lookupType(`google.cloud.tasks.v2.${name}`);
+  load(TASKS_PROTO).lookupType(`google.cloud.tasks.v2.${name}`);
 /** Looks up `Status` or one of its detail types. */
 export const statusType = (name: string): protobuf.Type =>
   load('google/rpc/status.proto', 'google/rpc/error_details.proto').lookupType(`google.rpc.${name}`);
@@ -67,21 +68,21 @@ export const encode = (type: protobuf.Type, message: object): Buffer =>
   type.encode(type.fromObject(message)).finish() as Buffer;
 
 export const decode = (type: protobuf.Type, bytes: Uint8Array): Record<string, unknown> =>
-  type.toObject(type.decode(bytes), FORM);
+  type.toObject(type.decode(bytes), DECODE_OPTIONS);
 
 const roots = new Map<string, protobuf.Root>();
 const services = new Map<string, Definition>();
 
 function serviceOf(file: string, name: string): Definition {
-  const known =
+  const definition =
     services.get(name) ??
     Object.fromEntries(
       load(file)
         .lookupService(name)
-        .methodsArray.map((each) => [each.name, rpcOf(name, each)]),
+        .methodsArray.map((method) => [method.name, rpcOf(name, method)]),
     );
-  services.set(name, known);
-  return known;
+  services.set(name, definition);
+  return definition;
 }
 
 function rpcOf(service: string, method: protobuf.Method): Rpc {
@@ -109,14 +110,18 @@ type Binding = Readonly<
   }
 >;
 
-const rulesOf = ({ body, additional_bindings: more = [], ...verbs }: Binding): readonly HttpRule[] => [
+const rulesOf = ({
+  body,
+  additional_bindings: additionalBindings = [],
+  ...verbs
+}: Binding): readonly HttpRule[] => [
   ...Object.entries(verbs).map(([verb, template]) => ({ verb: verb.toUpperCase(), template, body })),
-  ...[more].flat().flatMap(rulesOf),
+  ...[additionalBindings].flat().flatMap(rulesOf),
 ];
 
 function load(...files: string[]): protobuf.Root {
-  const known = roots.get(files.join());
-  if (known !== undefined) return known;
+  const cachedRoot = roots.get(files.join());
+  if (cachedRoot !== undefined) return cachedRoot;
   const root = new protobuf.Root();
   // Skips google/api, which only declares options. The parser keeps options without their declarations.
   root.resolvePath = (_, file) => (file.startsWith('google/api/') ? null : pathOf(file));

@@ -2,9 +2,9 @@
  * Errors in the REST form of Google's APIs: https://cloud.google.com/apis/design/errors#http_mapping
  */
 import { type ServiceError, status } from '@grpc/grpc-js';
-import { detailsIn } from './error-details.ts';
+import { errorDetailsOf } from './error-details.ts';
 
-export type RestAnswer = Readonly<{ status: number; body: unknown }>;
+export type RestResponse = Readonly<{ status: number; body: unknown }>;
 
 /** The HTTP statuses of https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -24,18 +24,18 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 };
 
 /** Converts a thrown error to a REST response. An error without a status code becomes INTERNAL. */
-export function restError(error: unknown): RestAnswer {
+export function restError(error: unknown): RestResponse {
   const { code = status.INTERNAL, details = String(error), metadata } = error as Partial<ServiceError>;
-  const more = detailsIn(metadata);
-  const http = HTTP_STATUS[code] ?? 500;
+  const errorDetails = errorDetailsOf(metadata);
+  const httpStatus = HTTP_STATUS[code] ?? 500;
   return {
-    status: http,
+    status: httpStatus,
     body: {
       error: {
-        code: http,
+        code: httpStatus,
         message: details,
         status: status[code] ?? 'UNKNOWN',
-        ...(more.length > 0 && { details: more }),
+        ...(errorDetails.length > 0 && { details: errorDetails }),
       },
     },
   };

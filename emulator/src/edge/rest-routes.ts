@@ -13,7 +13,7 @@ export type Route = Readonly<{
 const VARIABLE = /\{([a-z_.]+)(?:=([^}]+))?\}/g;
 
 /** Pub/Sub also accepts GET for IAM policies. That binding is in its service configuration, not in a proto. */
-const MORE: Readonly<Record<string, HttpRule>> = {
+const EXTRA_BINDINGS: Readonly<Record<string, HttpRule>> = {
   '/google.iam.v1.IAMPolicy/GetIamPolicy': {
     verb: 'GET',
     template: '/v1/{resource=**}:getIamPolicy',
@@ -26,12 +26,12 @@ export const variablesOf = (template: string): readonly string[] =>
   [...template.matchAll(VARIABLE)].map(([, field = '']) => camelCase(field));
 
 /** Returns a router, which returns undefined if no method matches. Client-streaming methods have no REST route. */
-export function routesOf(definition: Definition): (method: string, path: string) => Route | undefined {
+export function createRouter(definition: Definition): (method: string, path: string) => Route | undefined {
   const routes = Object.entries(definition)
     .filter(([, rpc]) => !rpc.requestStream)
     .flatMap(([name, rpc]) =>
       rpc.http
-        .concat(MORE[rpc.path] ?? [])
+        .concat(EXTRA_BINDINGS[rpc.path] ?? [])
         .map((rule) => ({ name, rpc, ...rule, pattern: patternOf(rule.template) })),
     )
     // Custom verbs come first, because `…/a:listRevisions` would also match as a name that contains a colon.

@@ -7,7 +7,7 @@ import { SERVICES } from '../stack/services.ts';
 import { startStack } from '../stack/stack.ts';
 import type { Stack } from '../stack/stack-types.ts';
 import { definitionOf } from './protos.ts';
-import { routesOf } from './rest-routes.ts';
+import { createRouter } from './rest-routes.ts';
 
 let stack: Stack;
 before(async () => {
@@ -31,7 +31,7 @@ const firestore = (method: string, path: string, body?: object) =>
 
 test('every HTTP binding in the protos routes to its own method', () => {
   for (const definition of SERVICES.map(definitionOf)) {
-    const routeOf = routesOf(definition);
+    const routeOf = createRouter(definition);
     for (const [name, { http, requestStream }] of Object.entries(definition)) {
       for (const { verb, template } of requestStream ? [] : http) {
         const path = template

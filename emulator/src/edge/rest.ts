@@ -3,12 +3,12 @@
  * gRPC call, so the same limits, errors, policies and faults apply.
  */
 import { type ServiceError, status } from '@grpc/grpc-js';
-import { type Caller, caller } from './grpc-call.ts';
+import { type GrpcClient, createGrpcClient } from './grpc-call.ts';
 import { parseJsonBody } from './json-body.ts';
 import { fieldAt, fromJson, invalidPayload, isObject, kindOf, toJson } from './proto-json.ts';
 import type { Definition } from './protos.ts';
-import { type RestAnswer, restError } from './rest-error.ts';
-import { type Route, routesOf } from './rest-routes.ts';
+import { type RestResponse, restError } from './rest-error.ts';
+import { type Route, createRouter } from './rest-routes.ts';
 import { invalidArgument } from './status.ts';
 
 /** `query` excludes the question mark. Returns undefined if the handler does not serve the path. */
@@ -17,27 +17,27 @@ export type RestHandler = (
   path: string,
   query: string,
   body: Buffer,
-) => Promise<RestAnswer | undefined>;
+) => Promise<RestResponse | undefined>;
 
-export type Rest = Readonly<{ handle: RestHandler; close(): void }>;
+export type RestGateway = Readonly<{ handle: RestHandler; close(): void }>;
 
 /**
  * System parameters of all Google APIs (https://cloud.google.com/apis/docs/system-parameters). They identify the caller
  * or select the format, and are not request fields. `fields` and `callback` would change the response, so they are
  * rejected as unknown.
  */
-const SYSTEM = /^\$?(?:alt|access_token|key|oauth_token|prettyPrint|quotaUser|\.?xgafv)$/;
+const SYSTEM_PARAMETERS = /^\$?(?:alt|access_token|key|oauth_token|prettyPrint|quotaUser|\.?xgafv)$/;
 
 /** Longer than a call can wait for a transaction's locks, because a transaction lasts at most 270 s. */
-const LIMIT_MS = 300_000;
+const CALL_TIMEOUT_MS = 300_000;
 
 /**
  * Translates REST requests for the gRPC server at `address`, which may be this package's or Google's. It connects on
  * the first request, and the handler never rejects.
  */
-export function restOver(address: string, definition: Definition): Rest {
-  const routeOf = routesOf(definition);
-  let client: Caller | undefined;
+export function createRestGateway(address: string, definition: Definition): RestGateway {
+  const routeOf = createRouter(definition);
+  let client: GrpcClient | undefined;
   const close = (): void => {
     client?.close();
     client = undefined;
@@ -49,7 +49,7 @@ export function restOver(address: string, definition: Definition): Rest {
       const parameters = new URLSearchParams(query);
       const enumsAsInts = wantsInts(parameters.get('alt') ?? parameters.get('$alt') ?? 'json');
       const request = fromJson(route.rpc.request, requestOf(route, parameters, body));
-      client ??= caller(address, definition, LIMIT_MS);
+      client ??= createGrpcClient(address, definition, CALL_TIMEOUT_MS);
       const reply = await client.call(route.name, request);
       const write = (message: unknown): object => toJson(route.rpc.response, message as object, enumsAsInts);
       return { status: 200, body: Array.isArray(reply) ? reply.map(write) : write(reply) };
@@ -80,11 +80,12 @@ function requestOf(route: Route, parameters: URLSearchParams, body: Buffer): unk
     if (route.body === undefined) throw invalidArgument(`The method ${route.name} takes no body.`);
     request = route.body === '*' ? json : { [route.body]: json };
   }
-  const given = [...new Set(parameters.keys())]
-    .filter((name) => !SYSTEM.test(name))
+  const queryFields = [...new Set(parameters.keys())]
+    .filter((name) => !SYSTEM_PARAMETERS.test(name))
     .map((name) => [name, readParameter(route, name, parameters.getAll(name))] as const);
-  const bound = route.bound.map(([path, value]) => [path, unescape(value)] as const);
-  for (const [path, value] of [...given, ...bound]) request = withField(request, path.split('.'), value);
+  const pathFields = route.bound.map(([path, value]) => [path, unescape(value)] as const);
+  for (const [path, value] of [...queryFields, ...pathFields])
+    request = withField(request, path.split('.'), value);
   return request;
 }
 
@@ -96,7 +97,7 @@ function unescape(name: string): string {
   }
 }
 
-function readParameter({ rpc }: Route, name: string, texts: readonly string[]): unknown {
+function readParameter({ rpc }: Route, name: string, rawValues: readonly string[]): unknown {
   const field = fieldAt(rpc.request, name);
   if (field === undefined || kindOf(field) === 'message') {
     throw invalidPayload(
@@ -105,7 +106,7 @@ function readParameter({ rpc }: Route, name: string, texts: readonly string[]): 
   }
   const isLiteral = (text: string): boolean =>
     ['enum', 'bool'].includes(kindOf(field)) && /^(?:0|[1-9]\d*|true|false)$/.test(text);
-  const values = texts.map((text): unknown => (isLiteral(text) ? JSON.parse(text) : text));
+  const values = rawValues.map((text): unknown => (isLiteral(text) ? JSON.parse(text) : text));
   return field.repeated ? values : values.at(-1);
 }
 

@@ -4,14 +4,14 @@ import { status } from '@grpc/grpc-js';
 /** A character takes up to nine bytes in a header, and HTTP/2 peers reject headers over 64 KiB. */
 const MAX_CHARACTERS = 4_000;
 /** A message up to this size is not truncated, so that it can include a document name of up to 6 KiB. */
-const WHOLE_BYTES = 8_000;
+const MAX_UNTRUNCATED_BYTES = 8_000;
 
 /**
  * Makes a message that quotes request data safe to send in a status. A truncated quote may contain half of a surrogate
  * pair, which would make @grpc/grpc-js throw and crash the process.
  */
 export const fitForHeader = (text: string): string =>
-  (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > WHOLE_BYTES
+  (text.length > MAX_CHARACTERS && Buffer.byteLength(text) > MAX_UNTRUNCATED_BYTES
     ? `${text.slice(0, MAX_CHARACTERS)}…`
     : text
   ).toWellFormed();

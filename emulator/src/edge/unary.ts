@@ -11,17 +11,17 @@ export type Log = (line: string) => void;
 /**
  * Validation errors are stored per request, because an error thrown by a deserializer reaches the client as INTERNAL.
  */
-const refusals = new WeakMap<object, unknown>();
+const validationErrors = new WeakMap<object, unknown>();
 
 export function unary<Request extends object, Response>(
   log: Log,
-  answer: (request: Request, call: ServerUnaryCall<Request, Response>) => Response | Promise<Response>,
+  handler: (request: Request, call: ServerUnaryCall<Request, Response>) => Response | Promise<Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
     const handle = async (): Promise<void> => {
       try {
-        if (refusals.has(call.request)) throw refusals.get(call.request);
-        callback(null, await answer(call.request, call));
+        if (validationErrors.has(call.request)) throw validationErrors.get(call.request);
+        callback(null, await handler(call.request, call));
       } catch (error) {
         callback(toStatus(error, call.getPath(), log));
       }
@@ -34,24 +34,24 @@ export function unary<Request extends object, Response>(
  * Adds a check of the encoded request to the unary methods that match `methods`. An error from `check` becomes the
  * call's status.
  */
-export function withBytesChecked(
+export function withRequestBytesCheck(
   definition: Definition,
   methods: RegExp,
   check: (bytes: Buffer, rpc: Rpc) => void,
 ): Definition {
-  const checked = (rpc: Rpc): Rpc => ({
+  const withCheck = (rpc: Rpc): Rpc => ({
     ...rpc,
     requestDeserialize(bytes) {
       const request = rpc.requestDeserialize(bytes) as object;
       try {
         check(bytes, rpc);
       } catch (error) {
-        refusals.set(request, error);
+        validationErrors.set(request, error);
       }
       return request;
     },
   });
   return Object.fromEntries(
-    Object.entries(definition).map(([name, rpc]) => [name, methods.test(name) ? checked(rpc) : rpc]),
+    Object.entries(definition).map(([name, rpc]) => [name, methods.test(name) ? withCheck(rpc) : rpc]),
   );
 }

@@ -12,7 +12,7 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
 
-export type Unimplemented = Readonly<{
+export type UnimplementedCounter = Readonly<{
   /** `method` has the form `google.pubsub.v1.Publisher/CreateTopic`. */
   count(method: string): void;
   /** Wraps the handler of the method at `path`, and counts its UNIMPLEMENTED errors. */
@@ -26,15 +26,15 @@ export type Unimplemented = Readonly<{
 
 /** Clients choose the names, so any names beyond this limit share one counter. */
 const MAX_NAMES = 1_000;
-const OTHERS = 'others';
+const OVERFLOW_NAME = 'others';
 
-export function countUnimplemented(): Unimplemented {
+export function countUnimplemented(): UnimplementedCounter {
   const counts = new Map<string, number>();
   const count = (method: string): void => {
-    const name = counts.size < MAX_NAMES || counts.has(method) ? method : OTHERS;
+    const name = counts.size < MAX_NAMES || counts.has(method) ? method : OVERFLOW_NAME;
     counts.set(name, (counts.get(name) ?? 0) + 1);
   };
-  const look = (path: string, error: Partial<ServerErrorResponse> | null): void => {
+  const countIfUnimplemented = (path: string, error: Partial<ServerErrorResponse> | null): void => {
     if (error?.code === status.UNIMPLEMENTED) count(methodOf(path));
   };
   return {
@@ -43,7 +43,7 @@ export function countUnimplemented(): Unimplemented {
       if (requestStream || responseStream) {
         const stream = handler as (call: ServerWritableStream<unknown, unknown>) => void;
         return (call: ServerWritableStream<unknown, unknown>) => {
-          call.once('error', (error) => look(path, error));
+          call.once('error', (error) => countIfUnimplemented(path, error));
           stream(call);
         };
       }
@@ -53,7 +53,7 @@ export function countUnimplemented(): Unimplemented {
       ) => void;
       return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) =>
         unary(call, (error, value, trailer, flags) => {
-          look(path, error);
+          countIfUnimplemented(path, error);
           callback(error, value, trailer, flags);
         });
     },

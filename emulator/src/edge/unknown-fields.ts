@@ -5,17 +5,17 @@
 import protobuf from 'protobufjs';
 import type { Definition } from './protos.ts';
 import { unimplemented } from './status.ts';
-import { withBytesChecked } from './unary.ts';
+import { withRequestBytesCheck } from './unary.ts';
 
-export const refusingUnknownFields = (definition: Definition): Definition =>
-  withBytesChecked(definition, /^(?:Create|Update)/, (bytes, { request }) => {
-    const field = unknownField(bytes, request);
+export const withUnknownFieldCheck = (definition: Definition): Definition =>
+  withRequestBytesCheck(definition, /^(?:Create|Update)/, (bytes, { request }) => {
+    const field = findUnknownField(bytes, request);
     if (field === undefined) return;
     throw unimplemented(`${request.name} has field ${field} (by number), which this server does not know.`);
   });
 
 /** Returns the path of the first unknown field, such as `2.17` for field 17 of field 2. The bytes must be decodable. */
-function unknownField(bytes: Uint8Array, type: protobuf.Type): string | undefined {
+function findUnknownField(bytes: Uint8Array, type: protobuf.Type): string | undefined {
   const reader = protobuf.Reader.create(bytes);
   while (reader.pos < reader.len) {
     const tag = reader.uint32();
@@ -25,7 +25,7 @@ function unknownField(bytes: Uint8Array, type: protobuf.Type): string | undefine
       reader.skipType(tag & 7);
       continue;
     }
-    const inner = unknownField(reader.bytes(), field.resolvedType);
+    const inner = findUnknownField(reader.bytes(), field.resolvedType);
     if (inner !== undefined) return `${field.id}.${inner}`;
   }
   return undefined;

@@ -9,49 +9,55 @@ export class PlanError extends Error {
   }
 }
 
-const SHOWN = 100;
+const MAX_VALUE_LENGTH = 100;
 
-const shown = (value: unknown): string => {
-  const text = value === undefined ? 'missing' : JSON.stringify(value);
-  return text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
+const formatValue = (value: unknown): string => {
+  const json = value === undefined ? 'missing' : JSON.stringify(value);
+  return json.length > MAX_VALUE_LENGTH ? `${json.slice(0, MAX_VALUE_LENGTH)}…` : json;
 };
 
-export const refused = (place: string, value: unknown, accepted: string): PlanError =>
-  new PlanError(`${place} is ${shown(value)}. Expected: ${accepted}.`);
+export const planError = (fieldPath: string, value: unknown, expected: string): PlanError =>
+  new PlanError(`${fieldPath} is ${formatValue(value)}. Expected: ${expected}.`);
 
-export function object(place: string, value: unknown): Json {
+export function expectObject(fieldPath: string, value: unknown): Json {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Json;
-  throw refused(place, value, 'an object');
+  throw planError(fieldPath, value, 'an object');
 }
 
-/** Throws for a field that is not in `known`. */
-export function onlyKnown(place: string, value: Json, known: readonly string[]): void {
+/** Throws for a field that is not in `allowedFields`. */
+export function rejectUnknownFields(fieldPath: string, value: Json, allowedFields: readonly string[]): void {
   for (const field of Object.keys(value)) {
-    if (known.includes(field)) continue;
-    const where = place === '' ? field : `${place}.${field}`;
-    throw new PlanError(`${where} is an unknown field. Expected: ${known.join(', ') || 'no fields'}.`);
+    if (allowedFields.includes(field)) continue;
+    const fullPath = fieldPath === '' ? field : `${fieldPath}.${field}`;
+    throw new PlanError(
+      `${fullPath} is an unknown field. Expected: ${allowedFields.join(', ') || 'no fields'}.`,
+    );
   }
 }
 
-export function list(place: string, value: unknown, most: number): readonly unknown[] {
-  if (Array.isArray(value) && value.length <= most) return value;
+export function expectArray(fieldPath: string, value: unknown, maxLength: number): readonly unknown[] {
+  if (Array.isArray(value) && value.length <= maxLength) return value;
   throw Array.isArray(value)
-    ? new PlanError(`${place} has ${value.length} entries. Expected: at most ${most}.`)
-    : refused(place, value, 'an array');
+    ? new PlanError(`${fieldPath} has ${value.length} entries. Expected: at most ${maxLength}.`)
+    : planError(fieldPath, value, 'an array');
 }
 
-export function text(place: string, value: unknown): string {
+export function text(fieldPath: string, value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
-  throw refused(place, value, 'a string');
+  throw planError(fieldPath, value, 'a string');
 }
 
-export function oneOf<Name extends string>(place: string, value: unknown, names: readonly Name[]): Name {
-  const found = names.find((name) => name === value);
-  if (found !== undefined) return found;
-  throw refused(place, value, names.join(', '));
+export function expectOneOf<Name extends string>(
+  fieldPath: string,
+  value: unknown,
+  names: readonly Name[],
+): Name {
+  const match = names.find((name) => name === value);
+  if (match !== undefined) return match;
+  throw planError(fieldPath, value, names.join(', '));
 }
 
-export function whole(place: string, value: unknown, from: number, to: number): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= from && value <= to) return value;
-  throw refused(place, value, `an integer from ${from} to ${to}`);
+export function expectInteger(fieldPath: string, value: unknown, min: number, max: number): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
+  throw planError(fieldPath, value, `an integer from ${min} to ${max}`);
 }

@@ -11,7 +11,7 @@ export type Call = Readonly<{ service: Service; method: string; resource: string
 /**
  * For `share`, the first 32 bits of a SHA-256 hash of the seed, rule and call are used as a fraction between 0 and 1.
  */
-export function fires(seed: number, index: number, rule: Rule, call: Call): boolean {
+export function ruleFires(seed: number, index: number, rule: Rule, call: Call): boolean {
   if (rule.nth !== undefined) return rule.nth.includes(call.n);
   if (rule.share === undefined) return true;
   const { service, method, resource, n } = call;
@@ -23,20 +23,20 @@ export function fires(seed: number, index: number, rule: Rule, call: Call): bool
  * Matches a pattern in which `*` stands for any characters. A regular expression with many stars would backtrack for
  * too long.
  */
-export function wildcard(pattern: string): (resource: string) => boolean {
-  const [first = '', ...inner] = pattern.split('*');
-  const last = inner.pop();
-  if (last === undefined) return (resource) => resource === pattern;
+export function wildcardMatcher(pattern: string): (resource: string) => boolean {
+  const [prefix = '', ...middleParts] = pattern.split('*');
+  const suffix = middleParts.pop();
+  if (suffix === undefined) return (resource) => resource === pattern;
   return (resource) => {
-    const end = resource.length - last.length;
-    if (!resource.startsWith(first) || !resource.endsWith(last)) return false;
-    let at = first.length;
+    const end = resource.length - suffix.length;
+    if (!resource.startsWith(prefix) || !resource.endsWith(suffix)) return false;
+    let position = prefix.length;
     // Matching each part at its earliest position leaves the most room for the later parts.
-    for (const part of inner) {
-      const found = resource.indexOf(part, at);
-      if (found < 0) return false;
-      at = found + part.length;
+    for (const part of middleParts) {
+      const partIndex = resource.indexOf(part, position);
+      if (partIndex < 0) return false;
+      position = partIndex + part.length;
     }
-    return at <= end;
+    return position <= end;
   };
 }

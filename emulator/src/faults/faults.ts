@@ -5,9 +5,9 @@
 import type { Clock } from '../clock.ts';
 import type { Caller } from './caller.ts';
 import { PlanError } from './checked.ts';
-import { fires, wildcard } from './decide.ts';
+import { ruleFires, wildcardMatcher } from './decide.ts';
 import { methodsOf } from './methods.ts';
-import { fitsRpc, parsePlan } from './parse-plan.ts';
+import { rpcSupportsAction, parsePlan } from './parse-plan.ts';
 import {
   type Action,
   type ActionType,
@@ -16,7 +16,7 @@ import {
   type Rule,
   type Service,
 } from './plan.ts';
-import { createRecords, type FaultRecord } from './record.ts';
+import { createFaultLog, type FaultRecord } from './record.ts';
 
 /** The fault for one call. `rule` and `n` are absent if the attached caller's `onCall` chose it. */
 export type Fault = Readonly<{ action: Action; rule?: number; n?: number }>;
@@ -75,38 +75,42 @@ export type Faults = Readonly<{
   attach(service: Service, target: FaultTarget): () => void;
 }>;
 
-type Prepared = Readonly<{ rule: Rule; index: number; matches: (resource: string) => boolean }>;
+type CompiledRule = Readonly<{ rule: Rule; index: number; matches: (resource: string) => boolean }>;
 /** The call count for one method and resource, and how often each matching rule has fired. */
-type Counter = { n: number; readonly rules: readonly { readonly prepared: Prepared; fired: number }[] };
+type Counter = { n: number; readonly rules: readonly { readonly prepared: CompiledRule; fired: number }[] };
 
-const NONE: Plan = { seed: 0, rules: [] };
+const EMPTY_PLAN: Plan = { seed: 0, rules: [] };
 
 export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string) => void }> = {}): Faults {
   const targets = new Map<Service, FaultTarget>();
-  const records = createRecords();
+  const records = createFaultLog();
   let caller: Caller | undefined;
-  let plan = NONE;
+  let plan = EMPTY_PLAN;
   let fired: number[] = [];
-  let rulesOf = new Map<string, readonly Prepared[]>();
+  let rulesByMethod = new Map<string, readonly CompiledRule[]>();
   let counters = new Map<string, Counter>();
 
-  function begin(next: Plan): void {
-    const killing = next.rules.findIndex(({ action }) => action.type === 'kill-caller');
-    if (killing >= 0 && caller === undefined) {
-      const at = `rules[${killing}].action.type is "kill-caller"`;
-      throw new PlanError(`${at}, but no caller is attached. Call faults.attachCaller({ kill }) first.`);
+  function activatePlan(next: Plan): void {
+    const killRuleIndex = next.rules.findIndex(({ action }) => action.type === 'kill-caller');
+    if (killRuleIndex >= 0 && caller === undefined) {
+      const problem = `rules[${killRuleIndex}].action.type is "kill-caller"`;
+      throw new PlanError(`${problem}, but no caller is attached. Call faults.attachCaller({ kill }) first.`);
     }
     plan = next;
     fired = next.rules.map(() => 0);
-    rulesOf = byMethod(next.rules);
+    rulesByMethod = groupByMethod(next.rules);
     counters = new Map();
     records.clear();
   }
 
-  function counterOf(key: string, about: readonly Prepared[], resource: string): Counter | undefined {
-    const known = counters.get(key);
-    if (known !== undefined) return known;
-    const rules = about.filter(({ matches }) => matches(resource));
+  function counterOf(
+    key: string,
+    methodRules: readonly CompiledRule[],
+    resource: string,
+  ): Counter | undefined {
+    const existingCounter = counters.get(key);
+    if (existingCounter !== undefined) return existingCounter;
+    const rules = methodRules.filter(({ matches }) => matches(resource));
     if (rules.length === 0) return undefined;
     const counter: Counter = { n: 0, rules: rules.map((prepared) => ({ prepared, fired: 0 })) };
     counters.set(key, counter);
@@ -116,13 +120,13 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
   function record(fault: Omit<FaultRecord, 'sequence' | 'timeMs'>): void {
     records.add({ timeMs: targets.get(fault.service)?.clock.now() ?? Date.now(), ...fault });
     const { service, method, resource, n, action, skipped } = fault;
-    const why = skipped === undefined ? '' : `, skipped: ${skipped}`;
-    log(`fault: ${action} at ${service} ${method} ${resource} (${n})${why}`);
+    const skipNote = skipped === undefined ? '' : `, skipped: ${skipped}`;
+    log(`fault: ${action} at ${service} ${method} ${resource} (${n})${skipNote}`);
   }
 
   return {
-    set: (value) => begin(parsePlan(value)),
-    clear: () => begin(NONE),
+    set: (value) => activatePlan(parsePlan(value)),
+    clear: () => activatePlan(EMPTY_PLAN),
     plan: () => plan,
     fired: () => fired,
     log: records.all,
@@ -151,24 +155,25 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
     },
     caller: () => caller,
     concern(service, method, resource) {
-      const about = rulesOf.size === 0 ? undefined : rulesOf.get(`${service} ${method}`);
+      const methodRules = rulesByMethod.size === 0 ? undefined : rulesByMethod.get(`${service} ${method}`);
       return (
-        about !== undefined && (resource === undefined || about.some(({ matches }) => matches(resource)))
+        methodRules !== undefined &&
+        (resource === undefined || methodRules.some(({ matches }) => matches(resource)))
       );
     },
     decide(service, method, resource, { only, skip } = {}) {
-      const about = rulesOf.size === 0 ? undefined : rulesOf.get(`${service} ${method}`);
-      if (about === undefined) return undefined;
-      const counter = counterOf(`${service} ${method} ${resource}`, about, resource);
+      const methodRules = rulesByMethod.size === 0 ? undefined : rulesByMethod.get(`${service} ${method}`);
+      if (methodRules === undefined) return undefined;
+      const counter = counterOf(`${service} ${method} ${resource}`, methodRules, resource);
       if (counter === undefined) return undefined;
       counter.n += 1;
       const { n } = counter;
-      for (const each of counter.rules) {
-        const { rule, index } = each.prepared;
+      for (const ruleState of counter.rules) {
+        const { rule, index } = ruleState.prepared;
         const { action } = rule;
         if (only !== undefined && action.type !== only) continue;
-        if (each.fired >= (rule.times ?? Number.POSITIVE_INFINITY)) continue;
-        if (!fires(plan.seed, index, rule, { service, method, resource, n })) continue;
+        if (ruleState.fired >= (rule.times ?? Number.POSITIVE_INFINITY)) continue;
+        if (!ruleFires(plan.seed, index, rule, { service, method, resource, n })) continue;
         const skipped = skip?.(action);
         record({
           service,
@@ -180,7 +185,7 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
           ...(skipped !== undefined && { skipped }),
         });
         if (skipped !== undefined) return undefined;
-        each.fired += 1;
+        ruleState.fired += 1;
         fired[index] = (fired[index] ?? 0) + 1;
         return { action, rule: index, n };
       }
@@ -196,18 +201,20 @@ export function createFaults({ log = () => {} }: Readonly<{ log?: (line: string)
 }
 
 /** Groups the rules by service and method, keeping their order. */
-function byMethod(rules: readonly Rule[]): Map<string, readonly Prepared[]> {
-  const all = rules.map((rule, index): Prepared => ({ rule, index, matches: wildcard(rule.resource) }));
-  const found = new Map<string, readonly Prepared[]>();
+function groupByMethod(rules: readonly Rule[]): Map<string, readonly CompiledRule[]> {
+  const compiledRules = rules.map(
+    (rule, index): CompiledRule => ({ rule, index, matches: wildcardMatcher(rule.resource) }),
+  );
+  const grouped = new Map<string, readonly CompiledRule[]>();
   for (const service of new Set(rules.map((rule) => rule.service))) {
     for (const [name, method] of Object.entries(methodsOf(service))) {
-      const about = all.filter(
+      const methodRules = compiledRules.filter(
         ({ rule }) =>
           rule.service === service &&
-          (rule.method === name || (rule.method === '*' && fitsRpc(method, rule.action))),
+          (rule.method === name || (rule.method === '*' && rpcSupportsAction(method, rule.action))),
       );
-      if (about.length > 0) found.set(`${service} ${name}`, about);
+      if (methodRules.length > 0) grouped.set(`${service} ${name}`, methodRules);
     }
   }
-  return found;
+  return grouped;
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
-import { answerFaults, createFaults, type Faults } from './index.ts';
+import { handleFaultRequest, createFaults, type Faults } from './index.ts';
 
 const ask = async (faults: Faults, method: string, path: string, body = '', query = '') => {
-  const answer = await answerFaults(faults, method, path, query, Buffer.from(body));
+  const answer = await handleFaultRequest(faults, method, path, query, Buffer.from(body));
   assert.ok(answer);
   return answer as { status: number; body: Record<string, unknown> };
 };
@@ -120,5 +120,5 @@ test('the fault routes return a one-line error for invalid requests and ignore o
   for (const [method, path, body, query, status, error] of wrong) {
     assert.deepEqual(await ask(faults, method, path, body, query), { status, body: { error } });
   }
-  assert.equal(answerFaults(faults, 'GET', '/state', '', Buffer.alloc(0)), undefined);
+  assert.equal(handleFaultRequest(faults, 'GET', '/state', '', Buffer.alloc(0)), undefined);
 });

@@ -6,9 +6,9 @@
  *   is above 0, when it is down.
  * - `GET /log` returns the injected faults. It accepts `service`, `method`, `after` and `limit` (default 1,000).
  */
-import type { RestAnswer } from '../edge/rest-error.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
 import { decodeText, parseJsonDocument } from '../input/index.js';
-import { oneOf, onlyKnown, PlanError, whole } from './checked.ts';
+import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './checked.ts';
 import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';
 import { SERVICES } from './plan.ts';
@@ -17,30 +17,30 @@ const DEFAULT_LIMIT = 1_000;
 const MAX_LIMIT = 100_000;
 
 /** `query` excludes the question mark. Returns undefined for paths other than the fault routes. Never rejects. */
-export function answerFaults(
+export function handleFaultRequest(
   faults: Faults,
   method: string,
   path: string,
   query: string,
   body: Buffer,
-): Promise<RestAnswer> | undefined {
+): Promise<RestResponse> | undefined {
   if (path !== '/faults' && path !== '/faults/restart' && path !== '/log') return undefined;
-  return answer(faults, method, path, query, body).catch((error: unknown) => ({
+  return routeRequest(faults, method, path, query, body).catch((error: unknown) => ({
     status: error instanceof PlanError ? 400 : 500,
     body: { error: error instanceof Error ? error.message : String(error) },
   }));
 }
 
-async function answer(
+async function routeRequest(
   faults: Faults,
   method: string,
   path: string,
   query: string,
   body: Buffer,
-): Promise<RestAnswer> {
+): Promise<RestResponse> {
   if (path === '/log') {
     if (method !== 'GET') return notAllowed(method, path, 'GET');
-    return { status: 200, body: selected(faults, new URLSearchParams(query)) };
+    return { status: 200, body: queryLog(faults, new URLSearchParams(query)) };
   }
   if (path === '/faults/restart') {
     if (method !== 'POST') return notAllowed(method, path, 'POST');
@@ -51,10 +51,10 @@ async function answer(
   if (method === 'POST') faults.set(parsePlanBody(body));
   else if (method === 'DELETE') faults.clear();
   else if (method !== 'GET') return notAllowed(method, path, 'GET, POST, DELETE');
-  return { status: 200, body: current(faults) };
+  return { status: 200, body: planStatus(faults) };
 }
 
-function current(faults: Faults): object {
+function planStatus(faults: Faults): object {
   const { seed, rules } = faults.plan();
   const fired = faults.fired();
   return {
@@ -65,13 +65,13 @@ function current(faults: Faults): object {
   };
 }
 
-function selected(faults: Faults, query: URLSearchParams): object {
-  onlyKnown('', Object.fromEntries(query), ['service', 'method', 'after', 'limit']);
+function queryLog(faults: Faults, query: URLSearchParams): object {
+  rejectUnknownFields('', Object.fromEntries(query), ['service', 'method', 'after', 'limit']);
   const service = query.get('service');
   const method = query.get('method');
-  if (service !== null) oneOf('service', service, SERVICES);
-  const after = numberOf(query, 'after', 0, 0, Number.MAX_SAFE_INTEGER);
-  const limit = numberOf(query, 'limit', DEFAULT_LIMIT, 1, MAX_LIMIT);
+  if (service !== null) expectOneOf('service', service, SERVICES);
+  const after = integerParameter(query, 'after', 0, 0, Number.MAX_SAFE_INTEGER);
+  const limit = integerParameter(query, 'limit', DEFAULT_LIMIT, 1, MAX_LIMIT);
   const records = faults
     .log()
     .filter(
@@ -87,10 +87,16 @@ function selected(faults: Faults, query: URLSearchParams): object {
   };
 }
 
-function numberOf(query: URLSearchParams, name: string, absent: number, from: number, to: number): number {
-  const given = query.get(name);
-  if (given === null) return absent;
-  return whole(name, /^\d+$/.test(given) ? Number(given) : given, from, to);
+function integerParameter(
+  query: URLSearchParams,
+  name: string,
+  defaultValue: number,
+  min: number,
+  max: number,
+): number {
+  const rawValue = query.get(name);
+  if (rawValue === null) return defaultValue;
+  return expectInteger(name, /^\d+$/.test(rawValue) ? Number(rawValue) : rawValue, min, max);
 }
 
 /**
@@ -104,7 +110,7 @@ export function parsePlanBody(body: Buffer): unknown {
   }
 }
 
-const notAllowed = (method: string, path: string, accepted: string): RestAnswer => ({
+const notAllowed = (method: string, path: string, allowedMethods: string): RestResponse => ({
   status: 405,
-  body: { error: `${path} does not support ${method}. Expected: ${accepted}.` },
+  body: { error: `${path} does not support ${method}. Expected: ${allowedMethods}.` },
 });

@@ -4,18 +4,22 @@ import { StatusError } from '../edge/status.ts';
 import type { Fault } from './faults.ts';
 import type { Action } from './plan.ts';
 
-type Of<Type extends Action['type']> = Extract<Action, { type: Type }>;
+type ActionOf<Type extends Action['type']> = Extract<Action, { type: Type }>;
 
 /** The status that a gRPC client sees when its connection breaks. */
-const BROKEN = 'UNAVAILABLE';
+const CONNECTION_LOST_CODE = 'UNAVAILABLE';
 
-export const refusal = ({ rule }: Fault, { code = BROKEN, message }: Of<'fail'>): StatusError =>
-  new StatusError(codeOf(code), message ?? `Refused by ${originOf(rule)} of the faults.`);
+export const injectedFailureError = (
+  { rule }: Fault,
+  { code = CONNECTION_LOST_CODE, message }: ActionOf<'fail'>,
+): StatusError => new StatusError(codeOf(code), message ?? `Refused by ${originOf(rule)} of the faults.`);
 
-export const lostReply = ({ rule }: Fault, { code = BROKEN }: Of<'lose-reply'>): StatusError =>
-  new StatusError(codeOf(code), `The reply was lost by ${originOf(rule)} of the faults.`);
+export const lostReplyError = (
+  { rule }: Fault,
+  { code = CONNECTION_LOST_CODE }: ActionOf<'lose-reply'>,
+): StatusError => new StatusError(codeOf(code), `The reply was lost by ${originOf(rule)} of the faults.`);
 
-export const brokenOff = (): StatusError =>
+export const connectionCutError = (): StatusError =>
   new StatusError(status.UNAVAILABLE, 'The connection was broken off by the faults.');
 
 const originOf = (rule: Fault['rule']): string => (rule === undefined ? 'onCall' : `rules[${rule}]`);

@@ -9,19 +9,24 @@ import { definitionOf, type Rpc } from '../edge/protos.ts';
 import { variablesOf } from '../edge/rest-routes.ts';
 import type { ActionType, Service } from './plan.ts';
 
-type Kind = 'unary' | 'serverStream' | 'bidiStream' | 'deliver' | 'request' | 'trigger';
+type MethodKind = 'unary' | 'serverStream' | 'bidiStream' | 'deliver' | 'request' | 'trigger';
 
 export type Method = Readonly<{
-  kind: Kind;
+  kind: MethodKind;
   about: readonly string[];
   /** An extra action that the method supports, in addition to those of its kind. */
   also?: ActionType;
 }>;
 
-const WRITES = ['writes.0.update.name', 'writes.0.delete', 'writes.0.transform.document', 'database'];
+const WRITE_RESOURCE_PATHS = [
+  'writes.0.update.name',
+  'writes.0.delete',
+  'writes.0.transform.document',
+  'database',
+];
 
 /** Per-method settings that cannot be derived from the RPC's descriptor. */
-const SPECIAL: Readonly<Record<string, Partial<Method>>> = {
+const METHOD_OVERRIDES: Readonly<Record<string, Partial<Method>>> = {
   Publish: { also: 'duplicate' },
   Acknowledge: { also: 'drop-ack' },
   ModifyAckDeadline: { also: 'drop-ack' },
@@ -29,12 +34,12 @@ const SPECIAL: Readonly<Record<string, Partial<Method>>> = {
   CreateSnapshot: { about: ['name', 'subscription'] },
   ValidateMessage: { about: ['name', 'parent'] },
   BatchGetDocuments: { about: ['documents.0', 'database'] },
-  Commit: { about: WRITES },
-  BatchWrite: { about: WRITES },
+  Commit: { about: WRITE_RESOURCE_PATHS },
+  BatchWrite: { about: WRITE_RESOURCE_PATHS },
   CreateQueue: { about: ['queue.name', 'parent'] },
 };
 
-const BY_ITSELF: Readonly<Record<Service, Readonly<Record<string, Method>>>> = {
+const SERVER_INITIATED_METHODS: Readonly<Record<Service, Readonly<Record<string, Method>>>> = {
   pubsub: { deliver: { kind: 'deliver', about: [] }, push: { kind: 'request', about: [] } },
   firestore: { trigger: { kind: 'trigger', about: [] } },
   tasks: { dispatch: { kind: 'request', about: [] } },
@@ -42,52 +47,53 @@ const BY_ITSELF: Readonly<Record<Service, Readonly<Record<string, Method>>>> = {
 
 export function methodsOf(service: Service): Readonly<Record<string, Method>> {
   const rpcs = Object.entries(definitionOf(service)).map(([name, rpc]) => [name, rpcMethod(name, rpc)]);
-  return { ...Object.fromEntries(rpcs), ...BY_ITSELF[service] };
+  return { ...Object.fromEntries(rpcs), ...SERVER_INITIATED_METHODS[service] };
 }
 
 export const rpcMethod = (name: string, { requestStream, responseStream, http }: Rpc): Method => ({
   kind: requestStream ? 'bidiStream' : responseStream ? 'serverStream' : 'unary',
   about: variablesOf(http[0]?.template ?? '').slice(0, 1),
-  ...SPECIAL[name],
+  ...METHOD_OVERRIDES[name],
 });
 
 /** The actions that each kind of method supports, with their allowed fields. */
-const FIELDS: Readonly<Record<Kind, Readonly<Partial<Record<ActionType, readonly string[]>>>>> = {
-  unary: {
-    fail: ['code', 'message'],
-    'lose-reply': ['code'],
-    delay: ['ms'],
-    cut: ['when'],
-    'kill-caller': ['when'],
-    restart: ['state', 'downMs'],
-  },
-  serverStream: {
-    fail: ['code', 'message'],
-    'lose-reply': ['code'],
-    delay: ['ms'],
-    cut: ['afterMessages'],
-    'kill-caller': [],
-    restart: ['state', 'downMs'],
-  },
-  bidiStream: {
-    fail: ['code', 'message'],
-    delay: ['ms'],
-    cut: ['afterMessages'],
-    restart: ['state', 'downMs'],
-  },
-  deliver: { delay: ['ms'], duplicate: [], reorder: ['window', 'atMostMs'] },
-  request: { fail: ['status'], 'lose-reply': [], delay: ['ms'], duplicate: [] },
-  trigger: { fail: ['status'], 'lose-reply': [], delay: ['ms'], duplicate: [], lose: [] },
-};
+const ACTION_FIELDS: Readonly<Record<MethodKind, Readonly<Partial<Record<ActionType, readonly string[]>>>>> =
+  {
+    unary: {
+      fail: ['code', 'message'],
+      'lose-reply': ['code'],
+      delay: ['ms'],
+      cut: ['when'],
+      'kill-caller': ['when'],
+      restart: ['state', 'downMs'],
+    },
+    serverStream: {
+      fail: ['code', 'message'],
+      'lose-reply': ['code'],
+      delay: ['ms'],
+      cut: ['afterMessages'],
+      'kill-caller': [],
+      restart: ['state', 'downMs'],
+    },
+    bidiStream: {
+      fail: ['code', 'message'],
+      delay: ['ms'],
+      cut: ['afterMessages'],
+      restart: ['state', 'downMs'],
+    },
+    deliver: { delay: ['ms'], duplicate: [], reorder: ['window', 'atMostMs'] },
+    request: { fail: ['status'], 'lose-reply': [], delay: ['ms'], duplicate: [] },
+    trigger: { fail: ['status'], 'lose-reply': [], delay: ['ms'], duplicate: [], lose: [] },
+  };
 
 /** Returns the action's allowed fields for this method, or undefined if the method does not support the action. */
 export function fieldsOf({ kind, also }: Method, type: ActionType): readonly string[] | undefined {
-  return also === type ? [] : FIELDS[kind][type];
+  return also === type ? [] : ACTION_FIELDS[kind][type];
 }
 
 /** Returns the actions that the method supports. */
 export function actionsOf({ kind, also }: Method): readonly string[] {
-  return [...Object.keys(FIELDS[kind]), ...(also === undefined ? [] : [also])];
+  return [...Object.keys(ACTION_FIELDS[kind]), ...(also === undefined ? [] : [also])];
 }
 
 export const isRpc = ({ kind }: Method): boolean =>

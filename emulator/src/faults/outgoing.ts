@@ -13,7 +13,7 @@ export type Abort = () => void;
 /** Sends the request; `done` is called with the result. */
 type Send<Outcome> = (done: (outcome: Outcome) => void) => Abort;
 
-export type Outgoing<Outcome> = Readonly<{
+export type OutgoingFaults<Outcome> = Readonly<{
   /**
    * Sends a request for `resource` through the fault plan. `done` is never called synchronously, and `send` must follow
    * the same rule. Aborting a duplicated request aborts only the original.
@@ -33,22 +33,22 @@ export type OutgoingPorts<Outcome> = Readonly<{
   /** Creates the result for a response with this HTTP status. */
   answered: (status: number) => Outcome;
   /** Creates the result for a broken connection. */
-  broken: (why: string) => Outcome;
+  broken: (reason: string) => Outcome;
   /** The result of a request that the `lose` action drops. Absent if the method does not support that action. */
   lost?: Outcome;
   /** Returns a duplicate's timeout, in milliseconds on `clock`. If absent, the sender must enforce a timeout. */
-  copyLimitMs?: () => number;
+  duplicateTimeoutMs?: () => number;
 }>;
 
-export function outgoing<Outcome>(ports: OutgoingPorts<Outcome>): Outgoing<Outcome> {
-  const { faults, clock, service, method, answered, broken, lost, copyLimitMs } = ports;
-  const cut = (): Outcome => broken('the connection was broken by the faults');
-  const waiting = new Set<Abort>();
-  const copies = new Set<Abort>();
+export function createOutgoingFaults<Outcome>(ports: OutgoingPorts<Outcome>): OutgoingFaults<Outcome> {
+  const { faults, clock, service, method, answered, broken, lost, duplicateTimeoutMs: copyLimitMs } = ports;
+  const brokenResult = (): Outcome => broken('the connection was broken by the faults');
+  const delayedRequests = new Set<Abort>();
+  const duplicates = new Set<Abort>();
 
-  function sendCopy(send: Send<Outcome>): void {
+  function sendDuplicate(send: Send<Outcome>): void {
     const end = (): void => {
-      copies.delete(abort);
+      duplicates.delete(abort);
       cancel();
     };
     const stop = send(end);
@@ -57,31 +57,31 @@ export function outgoing<Outcome>(ports: OutgoingPorts<Outcome>): Outgoing<Outco
       stop();
     };
     const cancel = copyLimitMs === undefined ? () => {} : clock.after(copyLimitMs(), abort);
-    copies.add(abort);
+    duplicates.add(abort);
   }
 
   /** Reports `outcome` without sending the request. */
-  function unsent(outcome: Outcome, done: (outcome: Outcome) => void): Abort {
-    let over = false;
+  function completeWithoutSending(outcome: Outcome, done: (outcome: Outcome) => void): Abort {
+    let isAborted = false;
     queueMicrotask(() => {
-      if (!over) done(outcome);
+      if (!isAborted) done(outcome);
     });
     return () => {
-      over = true;
+      isAborted = true;
     };
   }
 
-  function later(ms: number, send: Send<Outcome>, done: (outcome: Outcome) => void): Abort {
+  function sendAfterDelay(ms: number, send: Send<Outcome>, done: (outcome: Outcome) => void): Abort {
     const cancel = clock.after(ms, () => {
-      waiting.delete(stopWaiting);
+      delayedRequests.delete(stopWaiting);
       abort = send(done);
     });
     const stopWaiting = (): void => {
-      waiting.delete(stopWaiting);
+      delayedRequests.delete(stopWaiting);
       cancel();
     };
     let abort: Abort = stopWaiting;
-    waiting.add(stopWaiting);
+    delayedRequests.add(stopWaiting);
     return () => abort();
   }
 
@@ -92,16 +92,19 @@ export function outgoing<Outcome>(ports: OutgoingPorts<Outcome>): Outgoing<Outco
         : undefined;
       switch (action?.type) {
         case 'fail':
-          return unsent(action.status === undefined ? cut() : answered(action.status), done);
+          return completeWithoutSending(
+            action.status === undefined ? brokenResult() : answered(action.status),
+            done,
+          );
         case 'lose':
-          return unsent(lost ?? cut(), done);
+          return completeWithoutSending(lost ?? brokenResult(), done);
         case 'lose-reply':
           return send(() => done(broken('the answer was lost by the faults')));
         case 'delay':
-          return later(action.ms, send, done);
+          return sendAfterDelay(action.ms, send, done);
         case 'duplicate': {
           const abort = send(done);
-          sendCopy(send);
+          sendDuplicate(send);
           return abort;
         }
         case undefined:
@@ -113,9 +116,9 @@ export function outgoing<Outcome>(ports: OutgoingPorts<Outcome>): Outgoing<Outco
           return send(done);
       }
     },
-    beyond: () => copies.size - waiting.size,
+    beyond: () => duplicates.size - delayedRequests.size,
     close() {
-      for (const stop of [...waiting, ...copies]) stop();
+      for (const stop of [...delayedRequests, ...duplicates]) stop();
     },
   };
 }

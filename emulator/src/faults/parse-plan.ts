@@ -3,7 +3,17 @@
  * the wrong reason.
  */
 import { status } from '@grpc/grpc-js';
-import { type Json, list, object, oneOf, onlyKnown, PlanError, refused, text, whole } from './checked.ts';
+import {
+  type Json,
+  expectArray,
+  expectObject,
+  expectOneOf,
+  rejectUnknownFields,
+  PlanError,
+  planError,
+  text,
+  expectInteger,
+} from './checked.ts';
 import { actionsOf, fieldsOf, isRpc, type Method, methodsOf } from './methods.ts';
 import {
   type Action,
@@ -16,10 +26,10 @@ import {
 } from './plan.ts';
 
 const MAX_RULES = 1_000;
-const MAX_NUMBERS = 10_000;
+const MAX_NTH_ENTRIES = 10_000;
 const MAX_COUNT = 1_000_000_000;
 /** Node's maximum timer delay, because an RPC delay uses a single timer. */
-const MAX_MS = 2 ** 31 - 1;
+const MAX_DELAY_MS = 2 ** 31 - 1;
 /** The maximum downtime is one year. */
 const MAX_DOWN_MS = 366 * 86_400_000;
 
@@ -39,132 +49,154 @@ const CODES = Object.keys(status).filter((name) => /^[A-Z_]+$/.test(name) && nam
 
 /** Throws a one-line PlanError if the plan is invalid. */
 export function parsePlan(value: unknown): Plan {
-  const plan = object('The plan', value);
-  onlyKnown('', plan, ['seed', 'rules']);
+  const plan = expectObject('The plan', value);
+  rejectUnknownFields('', plan, ['seed', 'rules']);
   const { seed = 0, rules = [] } = plan;
   return {
-    seed: whole('seed', seed, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
-    rules: list('rules', rules, MAX_RULES).map((rule, index) => parseRule(`rules[${index}]`, rule)),
+    seed: expectInteger('seed', seed, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+    rules: expectArray('rules', rules, MAX_RULES).map((rule, index) => parseRule(`rules[${index}]`, rule)),
   };
 }
 
 /** Parses the body of `POST /faults/restart`. Throws a one-line PlanError if it is invalid. */
 export function parseRestart(value: unknown): RestartSpec & Readonly<{ service: Service }> {
-  const given = object('The restart request', value);
-  onlyKnown('', given, ['service', 'state', 'downMs']);
+  const request = expectObject('The restart request', value);
+  rejectUnknownFields('', request, ['service', 'state', 'downMs']);
   return {
-    service: oneOf('service', given['service'], SERVICES),
-    state: oneOf('state', given['state'], ['kept', 'lost']),
-    downMs: whole('downMs', given['downMs'] ?? 0, 0, MAX_DOWN_MS),
+    service: expectOneOf('service', request['service'], SERVICES),
+    state: expectOneOf('state', request['state'], ['kept', 'lost']),
+    downMs: expectInteger('downMs', request['downMs'] ?? 0, 0, MAX_DOWN_MS),
   };
 }
 
-function parseRule(place: string, value: unknown): Rule {
-  const rule = object(place, value);
-  onlyKnown(place, rule, ['service', 'method', 'resource', 'nth', 'share', 'times', 'action']);
+function parseRule(fieldPath: string, value: unknown): Rule {
+  const rule = expectObject(fieldPath, value);
+  rejectUnknownFields(fieldPath, rule, ['service', 'method', 'resource', 'nth', 'share', 'times', 'action']);
   const { nth, share, times } = rule;
   if (nth !== undefined && share !== undefined) {
     throw new PlanError(
-      `${place} has both nth and share. Expected: only one of them, or neither to match every call.`,
+      `${fieldPath} has both nth and share. Expected: only one of them, or neither to match every call.`,
     );
   }
-  const service = oneOf(`${place}.service`, rule['service'], SERVICES);
-  const method = parseMethod(`${place}.method`, service, rule['method'] ?? '*');
+  const service = expectOneOf(`${fieldPath}.service`, rule['service'], SERVICES);
+  const method = parseMethod(`${fieldPath}.method`, service, rule['method'] ?? '*');
   return {
     service,
     method,
-    resource: text(`${place}.resource`, rule['resource'] ?? '*'),
-    ...(nth !== undefined && { nth: parseNumbers(`${place}.nth`, nth) }),
-    ...(share !== undefined && { share: parseShare(`${place}.share`, share) }),
-    ...(times !== undefined && { times: whole(`${place}.times`, times, 1, MAX_COUNT) }),
-    action: parseAction(`${place}.action`, service, method, rule['action']),
+    resource: text(`${fieldPath}.resource`, rule['resource'] ?? '*'),
+    ...(nth !== undefined && { nth: parseNth(`${fieldPath}.nth`, nth) }),
+    ...(share !== undefined && { share: parseShare(`${fieldPath}.share`, share) }),
+    ...(times !== undefined && { times: expectInteger(`${fieldPath}.times`, times, 1, MAX_COUNT) }),
+    action: parseAction(`${fieldPath}.action`, service, method, rule['action']),
   };
 }
 
-function parseMethod(place: string, service: Service, value: unknown): string {
-  return oneOf(place, value, ['*', ...Object.keys(methodsOf(service))]);
+function parseMethod(fieldPath: string, service: Service, value: unknown): string {
+  return expectOneOf(fieldPath, value, ['*', ...Object.keys(methodsOf(service))]);
 }
 
-function parseNumbers(place: string, value: unknown): readonly number[] {
-  if (!Array.isArray(value)) return [whole(place, value, 1, MAX_COUNT)];
-  if (value.length === 0) throw refused(place, value, 'a number or a non-empty array of numbers');
-  return list(place, value, MAX_NUMBERS).map((n, index) => whole(`${place}[${index}]`, n, 1, MAX_COUNT));
+function parseNth(fieldPath: string, value: unknown): readonly number[] {
+  if (!Array.isArray(value)) return [expectInteger(fieldPath, value, 1, MAX_COUNT)];
+  if (value.length === 0) throw planError(fieldPath, value, 'a number or a non-empty array of numbers');
+  return expectArray(fieldPath, value, MAX_NTH_ENTRIES).map((n, index) =>
+    expectInteger(`${fieldPath}[${index}]`, n, 1, MAX_COUNT),
+  );
 }
 
-function parseShare(place: string, value: unknown): number {
+function parseShare(fieldPath: string, value: unknown): number {
   if (typeof value === 'number' && value > 0 && value <= 1) return value;
-  throw refused(place, value, 'above 0 to 1');
+  throw planError(fieldPath, value, 'above 0 to 1');
 }
 
-function parseAction(place: string, service: Service, method: string, value: unknown): Action {
-  const action = object(place, value);
-  const type = oneOf(`${place}.type`, action['type'], ACTION_TYPES);
+function parseAction(fieldPath: string, service: Service, method: string, value: unknown): Action {
+  const action = expectObject(fieldPath, value);
+  const type = expectOneOf(`${fieldPath}.type`, action['type'], ACTION_TYPES);
   const { type: _, ...fields } = action;
-  if (method === '*') assertFitsAny(place, service, type, fields);
-  else assertFits(place, service, method, type, fields);
-  return valuesOf(place, type, fields);
+  if (method === '*') assertSomeRpcSupports(fieldPath, service, type, fields);
+  else assertMethodSupports(fieldPath, service, method, type, fields);
+  return parseActionFields(fieldPath, type, fields);
 }
 
-function assertFits(place: string, service: Service, method: string, type: ActionType, fields: Json): void {
-  const about = methodsOf(service)[method];
-  const known = about && fieldsOf(about, type);
-  if (about === undefined || known === undefined) {
-    const accepted = about === undefined ? [] : actionsOf(about);
-    throw refused(`${place}.type`, type, `one of ${accepted.join(', ')} for ${service} ${method}`);
+function assertMethodSupports(
+  fieldPath: string,
+  service: Service,
+  method: string,
+  type: ActionType,
+  fields: Json,
+): void {
+  const methodInfo = methodsOf(service)[method];
+  const allowedFields = methodInfo && fieldsOf(methodInfo, type);
+  if (methodInfo === undefined || allowedFields === undefined) {
+    const supportedActions = methodInfo === undefined ? [] : actionsOf(methodInfo);
+    throw planError(
+      `${fieldPath}.type`,
+      type,
+      `one of ${supportedActions.join(', ')} for ${service} ${method}`,
+    );
   }
-  onlyKnown(place, fields, known);
+  rejectUnknownFields(fieldPath, fields, allowedFields);
 }
 
 /** `*` matches every RPC that supports the action and all its fields. Throws if there is no such RPC. */
-function assertFitsAny(place: string, service: Service, type: ActionType, fields: Json): void {
-  const all = Object.entries(methodsOf(service));
-  if (all.some(([, method]) => isRpc(method) && fitsAll(method, type, fields))) return;
-  const taking = all.filter(([, method]) => fieldsOf(method, type) !== undefined);
-  const rpcs = taking.filter(([, method]) => isRpc(method));
+function assertSomeRpcSupports(fieldPath: string, service: Service, type: ActionType, fields: Json): void {
+  const allMethods = Object.entries(methodsOf(service));
+  if (allMethods.some(([, method]) => isRpc(method) && supportsAllFields(method, type, fields))) return;
+  const supportingMethods = allMethods.filter(([, method]) => fieldsOf(method, type) !== undefined);
+  const rpcs = supportingMethods.filter(([, method]) => isRpc(method));
   if (rpcs.length > 0) {
-    onlyKnown(place, fields, [...new Set(rpcs.flatMap(([, method]) => fieldsOf(method, type) ?? []))]);
-    throw new PlanError(`${place} has fields that no single method supports. Name a method instead of "*".`);
+    rejectUnknownFields(fieldPath, fields, [
+      ...new Set(rpcs.flatMap(([, method]) => fieldsOf(method, type) ?? [])),
+    ]);
+    throw new PlanError(
+      `${fieldPath} has fields that no single method supports. Name a method instead of "*".`,
+    );
   }
-  const names = taking.map(([name]) => name).join(', ');
-  throw refused(
-    `${place}.type`,
+  const names = supportingMethods.map(([name]) => name).join(', ');
+  throw planError(
+    `${fieldPath}.type`,
     type,
     names === '' ? `an action that ${service} supports` : `another action, unless the method is ${names}`,
   );
 }
 
-function fitsAll(method: Method, type: ActionType, fields: object): boolean {
-  const known = fieldsOf(method, type);
-  return known !== undefined && Object.keys(fields).every((field) => known.includes(field));
+function supportsAllFields(method: Method, type: ActionType, fields: object): boolean {
+  const allowedFields = fieldsOf(method, type);
+  return allowedFields !== undefined && Object.keys(fields).every((field) => allowedFields.includes(field));
 }
 
 /** Returns whether a rule with the method `*` applies to this RPC. */
-export function fitsRpc(method: Method, { type, ...fields }: Action): boolean {
-  return isRpc(method) && fitsAll(method, type, fields);
+export function rpcSupportsAction(method: Method, { type, ...fields }: Action): boolean {
+  return isRpc(method) && supportsAllFields(method, type, fields);
 }
 
-function valuesOf(place: string, type: ActionType, fields: Json): Action {
-  const at = (name: string): string => `${place}.${name}`;
-  const code = fields['code'] !== undefined && { code: oneOf(at('code'), fields['code'], CODES) };
+function parseActionFields(fieldPath: string, type: ActionType, fields: Json): Action {
+  const pathOfField = (name: string): string => `${fieldPath}.${name}`;
+  const code = fields['code'] !== undefined && {
+    code: expectOneOf(pathOfField('code'), fields['code'], CODES),
+  };
   switch (type) {
     case 'fail':
       return {
         type,
         ...code,
-        ...(fields['message'] !== undefined && { message: text(at('message'), fields['message']) }),
-        ...(fields['status'] !== undefined && { status: whole(at('status'), fields['status'], 300, 599) }),
+        ...(fields['message'] !== undefined && { message: text(pathOfField('message'), fields['message']) }),
+        ...(fields['status'] !== undefined && {
+          status: expectInteger(pathOfField('status'), fields['status'], 300, 599),
+        }),
       };
     case 'lose-reply':
       return { type, ...code };
     case 'delay':
-      return { type, ms: whole(at('ms'), fields['ms'], 1, MAX_MS) };
+      return { type, ms: expectInteger(pathOfField('ms'), fields['ms'], 1, MAX_DELAY_MS) };
     case 'cut':
     case 'kill-caller':
       return {
         type,
-        ...(fields['when'] !== undefined && { when: oneOf(at('when'), fields['when'], ['before', 'after']) }),
+        ...(fields['when'] !== undefined && {
+          when: expectOneOf(pathOfField('when'), fields['when'], ['before', 'after']),
+        }),
         ...(fields['afterMessages'] !== undefined && {
-          afterMessages: whole(at('afterMessages'), fields['afterMessages'], 0, MAX_COUNT),
+          afterMessages: expectInteger(pathOfField('afterMessages'), fields['afterMessages'], 0, MAX_COUNT),
         }),
       };
     case 'drop-ack':
@@ -174,17 +206,17 @@ function valuesOf(place: string, type: ActionType, fields: Json): Action {
     case 'reorder':
       return {
         type,
-        window: whole(at('window'), fields['window'], 1, 10_000),
+        window: expectInteger(pathOfField('window'), fields['window'], 1, 10_000),
         ...(fields['atMostMs'] !== undefined && {
-          atMostMs: whole(at('atMostMs'), fields['atMostMs'], 1, MAX_MS),
+          atMostMs: expectInteger(pathOfField('atMostMs'), fields['atMostMs'], 1, MAX_DELAY_MS),
         }),
       };
     case 'restart':
       return {
         type,
-        state: oneOf(at('state'), fields['state'], ['kept', 'lost']),
+        state: expectOneOf(pathOfField('state'), fields['state'], ['kept', 'lost']),
         ...(fields['downMs'] !== undefined && {
-          downMs: whole(at('downMs'), fields['downMs'], 0, MAX_DOWN_MS),
+          downMs: expectInteger(pathOfField('downMs'), fields['downMs'], 0, MAX_DOWN_MS),
         }),
       };
   }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Call, fires, wildcard } from './decide.ts';
+import { type Call, ruleFires, wildcardMatcher } from './decide.ts';
 import { createFaults, type Rule } from './index.ts';
-import { createRecords } from './record.ts';
+import { createFaultLog } from './record.ts';
 
 const FAIL = { type: 'fail', code: 'UNAVAILABLE' };
 const publish = (more: object, action: object = FAIL): object => ({
@@ -203,7 +203,7 @@ const rule = (share: number): Rule => ({
 const hits = (seed: number, share: number, resource = 't', index = 0): readonly number[] =>
   Array.from({ length: 1_000 }, (_, i) => i + 1).filter((n) => {
     const call: Call = { service: 'pubsub', method: 'Publish', resource, n };
-    return fires(seed, index, rule(share), call);
+    return ruleFires(seed, index, rule(share), call);
   });
 
 test('a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () => {
@@ -226,7 +226,7 @@ test('a different seed, resource or rule hits different calls', () => {
 });
 
 test('the fault log keeps only the latest records and counts the dropped ones', () => {
-  const records = createRecords(10);
+  const records = createFaultLog(10);
   const one = { timeMs: 0, service: 'pubsub', method: 'm', resource: 'r', rule: 0, action: 'fail' } as const;
   for (let n = 1; n <= 35; n += 1) records.add({ ...one, n });
   assert.deepEqual(
@@ -259,7 +259,7 @@ test('a * in a resource pattern matches any characters, even with many stars', (
   ];
   for (const [pattern, resource, expected] of fits) {
     assert.equal(
-      wildcard(pattern)(resource),
+      wildcardMatcher(pattern)(resource),
       expected,
       `${pattern.slice(0, 20)} on ${resource.slice(0, 20)}`,
     );

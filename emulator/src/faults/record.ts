@@ -18,7 +18,7 @@ export type FaultRecord = Readonly<{
   skipped?: string;
 }>;
 
-export type Records = Readonly<{
+export type FaultLog = Readonly<{
   add(record: Omit<FaultRecord, 'sequence'>): void;
   all(): readonly FaultRecord[];
   dropped(): number;
@@ -28,25 +28,25 @@ export type Records = Readonly<{
 /** This many records take about 20 MB. */
 const MAX_RECORDS = 100_000;
 
-export function createRecords(most = MAX_RECORDS): Records {
-  let kept: FaultRecord[] = [];
+export function createFaultLog(maxRecords = MAX_RECORDS): FaultLog {
+  let buffer: FaultRecord[] = [];
   /** The index of the oldest record. Shifting the array on every addition would be too slow. */
   let start = 0;
   let sequence = 0;
   return {
     add(record) {
       sequence += 1;
-      kept.push({ sequence, ...record });
-      if (kept.length - start > most) start += 1;
-      if (start > most) {
-        kept = kept.slice(start);
+      buffer.push({ sequence, ...record });
+      if (buffer.length - start > maxRecords) start += 1;
+      if (start > maxRecords) {
+        buffer = buffer.slice(start);
         start = 0;
       }
     },
-    all: () => kept.slice(start),
-    dropped: () => sequence - (kept.length - start),
+    all: () => buffer.slice(start),
+    dropped: () => sequence - (buffer.length - start),
     clear() {
-      kept = [];
+      buffer = [];
       start = 0;
       sequence = 0;
     },

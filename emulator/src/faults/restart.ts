@@ -39,7 +39,7 @@ type Outage = {
 };
 
 /** Registers a server for restart faults. The server must still be empty. */
-export function restartable(
+export function makeRestartable(
   faults: Faults | undefined,
   service: Service,
   clock: Clock,
@@ -50,7 +50,7 @@ export function restartable(
   const load = (saved: unknown): void => runAtOnce(state.prepare(saved))();
   const save = (): object => toPlain(state.capture());
   if (faults === undefined) return { ...state, save, load, detach: () => {} };
-  const empty = save();
+  const emptyState = save();
   let outage: Outage | undefined;
   let closed = false;
 
@@ -62,30 +62,39 @@ export function restartable(
   }
 
   /** Ends the outage exactly once. If the service is still going down, it waits for that first. */
-  function end(ending: Outage): Promise<void> {
-    ending.cancel();
-    ending.over ??= ending.isDown ? comeUp(ending) : ending.down.then(() => comeUp(ending));
-    return ending.over;
+  function endOutage(currentOutage: Outage): Promise<void> {
+    currentOutage.cancel();
+    currentOutage.over ??= currentOutage.isDown
+      ? comeUp(currentOutage)
+      : currentOutage.down.then(() => comeUp(currentOutage));
+    return currentOutage.over;
   }
 
   const target: FaultTarget = {
     clock,
-    async restart({ state: fate, downMs }: RestartSpec) {
+    async restart({ state: statePolicy, downMs }: RestartSpec) {
       if (outage !== undefined) throw new PlanError(`service is "${service}", which is down`);
-      const kept = fate === 'kept' ? save() : empty;
-      const begun: Outage = { kept, down: server.down(), isDown: false, cancel: () => {} };
-      outage = begun;
+      const stateToRestore = statePolicy === 'kept' ? save() : emptyState;
+      const newOutage: Outage = {
+        kept: stateToRestore,
+        down: server.down(),
+        isDown: false,
+        cancel: () => {},
+      };
+      outage = newOutage;
       // Clears the state immediately, so that no work becomes due during the outage.
-      load(empty);
-      if (downMs === 0) return end(begun);
-      begun.cancel = clock.after(downMs, () => {
-        end(begun).catch((error: unknown) => log(`${service} did not come up again: ${String(error)}`));
+      load(emptyState);
+      if (downMs === 0) return endOutage(newOutage);
+      newOutage.cancel = clock.after(downMs, () => {
+        endOutage(newOutage).catch((error: unknown) =>
+          log(`${service} did not come up again: ${String(error)}`),
+        );
       });
-      await begun.down;
-      begun.isDown = true;
+      await newOutage.down;
+      newOutage.isDown = true;
     },
     // Without an outage, the server may still be down because its port was in use.
-    up: () => (outage === undefined ? server.up() : end(outage)),
+    up: () => (outage === undefined ? server.up() : endOutage(outage)),
   };
   const detach = faults.attach(service, target);
   const prepare: State['prepare'] = function* (saved) {
@@ -96,7 +105,7 @@ export function restartable(
       apply();
       if (outage === undefined) return;
       outage.kept = save();
-      load(empty);
+      load(emptyState);
     };
   };
   return {

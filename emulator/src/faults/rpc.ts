@@ -15,10 +15,10 @@ import { status } from '@grpc/grpc-js';
 import type { Intercept } from '../edge/grpc-server.ts';
 import type { CallVerdict } from './caller.ts';
 import type { Fault, Faults } from './faults.ts';
-import { brokenOff, lostReply, refusal } from './injected-error.ts';
+import { connectionCutError, lostReplyError, injectedFailureError } from './injected-error.ts';
 import { type Method, resourceOf, rpcMethod } from './methods.ts';
 import type { Action, Service } from './plan.ts';
-import { cutAfter, failStream, loseEnd, onFirstRequest } from './streams.ts';
+import { cutAfter, failStream, discardResponses, onFirstRequest } from './streams.ts';
 
 type UnaryCall = ServerUnaryCall<unknown, unknown>;
 type UnaryHandler = (call: UnaryCall, callback: sendUnaryData<unknown>) => void;
@@ -28,7 +28,7 @@ type Duplex = ServerDuplexStream<unknown, unknown>;
 /** Returns a reason if the real service never has this fault on such a call. */
 export type SkipCall = (action: Action, resource: string) => string | undefined;
 
-type Site = Readonly<{
+type MethodContext = Readonly<{
   faults: Faults;
   service: Service;
   name: string;
@@ -45,51 +45,58 @@ export function rpcFaults(faults: Faults, service: Service, skip?: SkipCall): In
       const resource = resourceOf(method, request);
       return faults.decide(service, name, resource, skip && { skip: (action) => skip(action, resource) });
     };
-    const site: Site = { faults, service, name, method, cut, decide };
-    if (requestStream) return duplex(site, handler);
-    return responseStream ? serverStream(site, handler) : unary(site, handler);
+    const context: MethodContext = { faults, service, name, method, cut, decide };
+    if (requestStream) return duplex(context, handler);
+    return responseStream ? serverStream(context, handler) : unary(context, handler);
   };
 }
 
 /** Calls `proceed` with the request's fault. This is synchronous unless an attached caller has an `onCall` hook. */
-function whenDecided(
-  { faults, service, name, method, decide }: Site,
+function withFault(
+  { faults, service, name, method, decide }: MethodContext,
   request: unknown,
   proceed: (fault: Fault | undefined, applied?: CallVerdict['applied']) => void,
 ): void {
-  const byRules = (): Fault | undefined => (faults.concern(service, name) ? decide(request) : undefined);
-  const verdict = faults
+  const faultFromRules = (): Fault | undefined =>
+    faults.concern(service, name) ? decide(request) : undefined;
+  const hookResult = faults
     .caller()
     ?.onCall?.({ service, method: name, resource: resourceOf(method, request), request });
-  if (verdict === undefined) return proceed(byRules());
-  void verdict.then(
-    ({ action, applied }) => proceed(action === undefined ? byRules() : { action }, applied),
+  if (hookResult === undefined) return proceed(faultFromRules());
+  void hookResult.then(
+    ({ action, applied }) => proceed(action === undefined ? faultFromRules() : { action }, applied),
     (error: unknown) => proceed({ action: { type: 'fail', code: 'INTERNAL', message: String(error) } }),
   );
 }
 
-const reporting =
+const withStatusReport =
   (handler: UnaryHandler, applied: (status: string) => void): UnaryHandler =>
   (call, callback) =>
-    handler(call, (error, ...answer) => {
+    handler(call, (error, ...response) => {
       applied(status[error ? (error.code ?? status.UNKNOWN) : status.OK]);
-      callback(error, ...answer);
+      callback(error, ...response);
     });
 
-function killCaller({ faults }: Site, afterwards: () => void): void {
-  void Promise.resolve(faults.caller()?.kill()).then(afterwards, afterwards);
+function killCaller({ faults }: MethodContext, onKilled: () => void): void {
+  void Promise.resolve(faults.caller()?.kill()).then(onKilled, onKilled);
 }
 
-function unary(site: Site, plain: UntypedHandleCall): UntypedHandleCall {
-  const handler = plain as UnaryHandler;
+function unary(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+  const handler = originalHandler as UnaryHandler;
   return (call: UnaryCall, callback: sendUnaryData<unknown>): void =>
-    whenDecided(site, call.request, (fault, applied) =>
-      answerUnary(site, fault, applied === undefined ? handler : reporting(handler, applied), call, callback),
+    withFault(context, call.request, (fault, applied) =>
+      applyUnaryFault(
+        context,
+        fault,
+        applied === undefined ? handler : withStatusReport(handler, applied),
+        call,
+        callback,
+      ),
     );
 }
 
-function answerUnary(
-  site: Site,
+function applyUnaryFault(
+  context: MethodContext,
   fault: Fault | undefined,
   handler: UnaryHandler,
   call: UnaryCall,
@@ -97,21 +104,21 @@ function answerUnary(
 ): void {
   if (fault === undefined) return handler(call, callback);
   const { action } = fault;
-  const breakOff = (): void => {
-    site.cut(call.getPeer());
-    callback(brokenOff());
+  const cutConnection = (): void => {
+    context.cut(call.getPeer());
+    callback(connectionCutError());
   };
   switch (action.type) {
     case 'fail':
-      return callback(refusal(fault, action));
+      return callback(injectedFailureError(fault, action));
     case 'lose-reply':
-      return handler(call, () => callback(lostReply(fault, action)));
+      return handler(call, () => callback(lostReplyError(fault, action)));
     case 'delay':
       return void setTimeout(() => handler(call, callback), action.ms);
     case 'cut':
-      return action.when === 'after' ? handler(call, breakOff) : breakOff();
+      return action.when === 'after' ? handler(call, cutConnection) : cutConnection();
     case 'kill-caller': {
-      const kill = (): void => killCaller(site, breakOff);
+      const kill = (): void => killCaller(context, cutConnection);
       return action.when === 'after' ? handler(call, kill) : kill();
     }
     case 'drop-ack':
@@ -120,62 +127,67 @@ function answerUnary(
       // Simulates a client retry after a lost response, so the client receives the second result.
       return handler(call, () => handler(call, callback));
     case 'restart':
-      breakOff();
-      return restart(site, action);
+      cutConnection();
+      return restart(context, action);
     case 'lose':
     case 'reorder':
       return handler(call, callback);
   }
 }
 
-function serverStream(site: Site, plain: UntypedHandleCall): UntypedHandleCall {
-  const handler = plain as (call: Stream) => void;
+function serverStream(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+  const handler = originalHandler as (call: Stream) => void;
   return (call: Stream): void =>
-    whenDecided(site, call.request, (fault) => {
+    withFault(context, call.request, (fault) => {
       if (fault === undefined) return handler(call);
-      disturb(site, fault, call, () => handler(call));
+      applyStreamFault(context, fault, call, () => handler(call));
     });
 }
 
 /** The stream's resource is named in its first request, which reaches the handler after the fault is decided. */
-function duplex(site: Site, plain: UntypedHandleCall): UntypedHandleCall {
-  const { faults, service, name, decide } = site;
-  const handler = plain as (call: Duplex) => void;
+function duplex(context: MethodContext, originalHandler: UntypedHandleCall): UntypedHandleCall {
+  const { faults, service, name, decide } = context;
+  const handler = originalHandler as (call: Duplex) => void;
   return (call: Duplex): void => {
     if (!faults.concern(service, name)) return handler(call);
-    onFirstRequest(call, (request, goOn) => {
-      const run = (): void => goOn(() => handler(call));
+    onFirstRequest(call, (request, resume) => {
+      const run = (): void => resume(() => handler(call));
       const fault = decide(request);
       if (fault === undefined) run();
-      else disturb(site, fault, call, run);
+      else applyStreamFault(context, fault, call, run);
     });
   };
 }
 
-function disturb(site: Site, fault: Fault, call: Stream | Duplex, run: () => void): void {
+function applyStreamFault(
+  context: MethodContext,
+  fault: Fault,
+  call: Stream | Duplex,
+  run: () => void,
+): void {
   const { action } = fault;
-  const breakOff = (): void => {
-    site.cut(call.getPeer());
+  const cutConnection = (): void => {
+    context.cut(call.getPeer());
   };
   switch (action.type) {
     case 'fail':
-      return failStream(call, refusal(fault, action));
+      return failStream(call, injectedFailureError(fault, action));
     case 'lose-reply':
-      loseEnd(call, lostReply(fault, action));
+      discardResponses(call, lostReplyError(fault, action));
       return run();
     case 'delay':
       return void setTimeout(() => {
         if (!call.cancelled) run();
       }, action.ms);
     case 'cut':
-      if (!action.afterMessages) return breakOff();
-      cutAfter(call, action.afterMessages, breakOff);
+      if (!action.afterMessages) return cutConnection();
+      cutAfter(call, action.afterMessages, cutConnection);
       return run();
     case 'kill-caller':
-      return killCaller(site, breakOff);
+      return killCaller(context, cutConnection);
     case 'restart':
-      breakOff();
-      return restart(site, action);
+      cutConnection();
+      return restart(context, action);
     case 'drop-ack':
     case 'duplicate':
     case 'lose':
@@ -185,7 +197,7 @@ function disturb(site: Site, fault: Fault, call: Stream | Duplex, run: () => voi
 }
 
 function restart(
-  { faults, service }: Site,
+  { faults, service }: MethodContext,
   { state, downMs = 0 }: Extract<Action, { type: 'restart' }>,
 ): void {
   void faults.restartDecided(service, { state, downMs });

@@ -2,7 +2,7 @@
 import { Metadata, type ServerDuplexStream, type ServerWritableStream } from '@grpc/grpc-js';
 
 type Stream = ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>;
-type Written = (error?: Error | null) => void;
+type WriteCallback = (error?: Error | null) => void;
 
 /** Ends the call with the error. */
 export function failStream(call: Stream, error: Error): void {
@@ -12,7 +12,7 @@ export function failStream(call: Stream, error: Error): void {
 }
 
 /** Discards all of the handler's responses, and ends the call with `error` when the handler ends it. */
-export function loseEnd(call: Stream, error: Error): void {
+export function discardResponses(call: Stream, error: Error): void {
   const end = call.end.bind(call) as Stream['end'];
   call.write = () => true;
   call.end = (() => {
@@ -22,35 +22,35 @@ export function loseEnd(call: Stream, error: Error): void {
   }) as Stream['end'];
 }
 
-/** Calls `act` once after `answers` responses have been written. Later responses are discarded. */
-export function cutAfter(call: Stream, answers: number, act: () => void): void {
-  const write = call.write.bind(call) as (answer: unknown, written: Written) => boolean;
-  let sent = 0;
-  call.write = (answer: unknown) => {
-    if (sent >= answers) return true;
-    sent += 1;
-    const isLast = sent === answers;
+/** Calls `onLimit` once after `responseLimit` responses have been written. Later responses are discarded. */
+export function cutAfter(call: Stream, responseLimit: number, onLimit: () => void): void {
+  const write = call.write.bind(call) as (response: unknown, onWritten: WriteCallback) => boolean;
+  let sentCount = 0;
+  call.write = (response: unknown) => {
+    if (sentCount >= responseLimit) return true;
+    sentCount += 1;
+    const isLast = sentCount === responseLimit;
     // Waits one event loop turn, so that the socket can flush the last response.
-    return write(answer, () => {
-      if (isLast) setImmediate(act);
+    return write(response, () => {
+      if (isLast) setImmediate(onLimit);
     });
   };
 }
 
 /**
- * Waits for a stream's first request and pauses the stream. `goOn` starts the handler, replays that request and resumes
+ * Waits for a stream's first request and pauses the stream. `resume` starts the handler, replays that request and resumes
  * reading.
  */
 export function onFirstRequest(
   call: ServerDuplexStream<unknown, unknown>,
-  decided: (request: unknown, goOn: (start: () => void) => void) => void,
+  onRequest: (request: unknown, resume: (start: () => void) => void) => void,
 ): void {
-  const ended = (): void => void call.end();
-  call.once('end', ended);
+  const endCall = (): void => void call.end();
+  call.once('end', endCall);
   call.once('data', (request: unknown) => {
-    call.off('end', ended);
+    call.off('end', endCall);
     call.pause();
-    decided(request, (start) => {
+    onRequest(request, (start) => {
       start();
       call.emit('data', request);
       call.resume();

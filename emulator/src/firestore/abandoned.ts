@@ -5,36 +5,36 @@
  */
 import type { Cancel, Clock } from '../clock.ts';
 
-export type Abandoned = Readonly<{
+export type AbandonedTransactionTracker = Readonly<{
   /** Tracks which transaction a call uses, begins or ends, and on which connection. */
-  during<Answer>(call: SeenCall, run: () => Promise<Answer>): Promise<Answer>;
+  during<Answer>(call: TrackedCall, run: () => Promise<Answer>): Promise<Answer>;
   disconnected(peer: string): void;
   close(): void;
 }>;
 
-export type SeenCall = Readonly<{ peer: string; method: string; request: unknown }>;
+export type TrackedCall = Readonly<{ peer: string; method: string; request: unknown }>;
 
 const GRACE_MS = 1_000;
-const ENDING = /\/(Commit|Rollback)$/;
+const ENDING_METHODS = /\/(Commit|Rollback)$/;
 
-type Use = Readonly<{ peer: string; database: string; transaction: Uint8Array }>;
+type TransactionUse = Readonly<{ peer: string; database: string; transaction: Uint8Array }>;
 
 /** `rollback` ends a transaction, and may throw if the transaction has already ended. */
-export function abandoned(
+export function trackAbandonedTransactions(
   clock: Clock,
   rollback: (database: string, transaction: Uint8Array) => void,
-): Abandoned {
-  const uses = new Map<string, Use>();
+): AbandonedTransactionTracker {
+  const lastUses = new Map<string, TransactionUse>();
   const timers = new Set<Cancel>();
 
-  function note({ peer, request }: SeenCall, transaction: Uint8Array | undefined): void {
+  function recordUse({ peer, request }: TrackedCall, transaction: Uint8Array | undefined): void {
     const database = databaseIn(request);
     if (transaction === undefined || database === undefined) return;
-    uses.set(keyOf(transaction), { peer, database, transaction });
+    lastUses.set(keyOf(transaction), { peer, database, transaction });
   }
 
-  function end(key: string, { database, transaction }: Use): void {
-    uses.delete(key);
+  function rollBackAbandoned(key: string, { database, transaction }: TransactionUse): void {
+    lastUses.delete(key);
     try {
       rollback(database, transaction);
     } catch {
@@ -44,30 +44,31 @@ export function abandoned(
 
   return {
     async during(call, run) {
-      const used = transactionIn(call.request);
-      note(call, used);
+      const transactionId = transactionIn(call.request);
+      recordUse(call, transactionId);
       try {
-        const answer = await run();
-        note(call, transactionIn(Array.isArray(answer) ? answer[0] : answer));
-        return answer;
+        const response = await run();
+        recordUse(call, transactionIn(Array.isArray(response) ? response[0] : response));
+        return response;
       } finally {
-        if (used !== undefined && ENDING.test(call.method)) uses.delete(keyOf(used));
+        if (transactionId !== undefined && ENDING_METHODS.test(call.method))
+          lastUses.delete(keyOf(transactionId));
       }
     },
     disconnected(peer) {
-      const left = [...uses].filter(([, use]) => use.peer === peer);
-      if (left.length === 0) return;
+      const orphanedUses = [...lastUses].filter(([, use]) => use.peer === peer);
+      if (orphanedUses.length === 0) return;
       const cancel = clock.after(GRACE_MS, () => {
         timers.delete(cancel);
         // A transaction that was used again on another connection has a new entry and is kept.
-        for (const [key, use] of left) if (uses.get(key) === use) end(key, use);
+        for (const [key, use] of orphanedUses) if (lastUses.get(key) === use) rollBackAbandoned(key, use);
       });
       timers.add(cancel);
     },
     close() {
       for (const cancel of timers) cancel();
       timers.clear();
-      uses.clear();
+      lastUses.clear();
     },
   };
 }
@@ -83,7 +84,7 @@ function transactionIn(message: unknown): Uint8Array | undefined {
 /** Returns the database that a request names, directly or through a resource in it. */
 function databaseIn(request: unknown): string | undefined {
   if (typeof request !== 'object' || request === null) return undefined;
-  const named = ['database', 'parent', 'name'].map((field) => Reflect.get(request, field) as unknown);
-  const resource = named.find((value) => typeof value === 'string');
+  const nameFields = ['database', 'parent', 'name'].map((field) => Reflect.get(request, field) as unknown);
+  const resource = nameFields.find((value) => typeof value === 'string');
   return /^projects\/[^/]+\/databases\/[^/]+/.exec(resource ?? '')?.[0];
 }

@@ -11,12 +11,12 @@ import { numberOf } from './order.ts';
 import type { Query } from './query.ts';
 import { checkFieldName, type Fields, fieldsOf, NULL, type Value } from './values.ts';
 
-type WireOver = Readonly<{ field: Readonly<{ fieldPath: string }> | null }>;
+type WireFieldAggregation = Readonly<{ field: Readonly<{ fieldPath: string }> | null }>;
 export type WireAggregation = Readonly<{
   operator?: string;
   count?: Readonly<{ upTo: Readonly<{ value: string }> | null }>;
-  sum?: WireOver;
-  avg?: WireOver;
+  sum?: WireFieldAggregation;
+  avg?: WireFieldAggregation;
   alias: string;
 }>;
 
@@ -39,14 +39,15 @@ export function parseAggregations(wire: readonly WireAggregation[]): readonly Ag
       `an aggregation query has 1 to ${MAX_AGGREGATIONS} aggregations; this one has ${wire.length}`,
     );
   }
-  let unnamed = 0;
+  let unnamedCount = 0;
   const parsed = wire.map((each) => {
     if (each.alias !== '') checkFieldName(each.alias, 'alias');
-    else unnamed += 1;
-    return parseAggregation(each, each.alias === '' ? `field_${unnamed}` : each.alias);
+    else unnamedCount += 1;
+    return parseAggregation(each, each.alias === '' ? `field_${unnamedCount}` : each.alias);
   });
-  const twice = parsed.map(({ alias }) => alias).find((alias, i, all) => all.indexOf(alias) < i);
-  if (twice !== undefined) throw invalidArgument(`Aggregation aliases contain duplicate alias: ${twice}.`);
+  const duplicateAlias = parsed.map(({ alias }) => alias).find((alias, i, all) => all.indexOf(alias) < i);
+  if (duplicateAlias !== undefined)
+    throw invalidArgument(`Aggregation aliases contain duplicate alias: ${duplicateAlias}.`);
   return parsed;
 }
 
@@ -54,13 +55,13 @@ export const aggregate = (aggregations: readonly Aggregation[], docs: readonly D
   fieldsOf(aggregations.map(({ alias, of }) => [alias, of(docs)]));
 
 /** Restricts the query to documents that have every aggregated field. */
-export function withAggregated(query: Query, aggregations: readonly Aggregation[]): Query {
+export function requireAggregatedFields(query: Query, aggregations: readonly Aggregation[]): Query {
   const fields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
   if (fields.length === 0) return query;
   const { filter } = query;
   const matches: Filter['matches'] = (doc) =>
     filter?.matches(doc) !== false && fields.every((path) => fieldOf(doc, path) !== undefined);
-  const all: Omit<Filter, 'matches' | 'isRange'> = filter ?? {
+  const baseFilter: Omit<Filter, 'matches' | 'isRange'> = filter ?? {
     ...UNCONSTRAINED,
     branches: () => [UNCONSTRAINED],
     inequalities: [],
@@ -68,7 +69,7 @@ export function withAggregated(query: Query, aggregations: readonly Aggregation[
     arrayFilters: 0,
     operators: [],
   };
-  return { ...query, filter: { ...all, matches, isRange: false } };
+  return { ...query, filter: { ...baseFilter, matches, isRange: false } };
 }
 
 /**
@@ -77,8 +78,8 @@ export function withAggregated(query: Query, aggregations: readonly Aggregation[
  */
 export function inIndexOrder(query: Query, aggregated: readonly FieldPath[]): Query {
   const { orders, start, end, limit, offset } = query;
-  const reachesName = [start, end].some((cursor) => cursor?.values.length === orders.length);
-  if (reachesName || (offset === 0 && !Number.isFinite(limit))) return query;
+  const cursorIncludesName = [start, end].some((cursor) => cursor?.values.length === orders.length);
+  if (cursorIncludesName || (offset === 0 && !Number.isFinite(limit))) return query;
   const sign = orders.at(-1)?.sign ?? 1;
   return { ...query, orders: orders.toSpliced(-1, 0, ...aggregated.map((path) => ({ path, sign }))) };
 }
@@ -114,9 +115,9 @@ function parseUpTo(value: string | undefined): bigint | undefined {
   return upTo;
 }
 
-function parseField(over: WireOver | undefined, alias: string): FieldPath {
-  if (!over?.field) throw invalidArgument(`the aggregation ${alias} must name its field`);
-  const path = parseFieldPath(over.field.fieldPath);
+function parseField(fieldAggregation: WireFieldAggregation | undefined, alias: string): FieldPath {
+  if (!fieldAggregation?.field) throw invalidArgument(`the aggregation ${alias} must name its field`);
+  const path = parseFieldPath(fieldAggregation.field.fieldPath);
   if (formatFieldPath(path) === '__name__') {
     throw invalidArgument(`the aggregation ${alias} may not be over __name__`);
   }
@@ -133,7 +134,7 @@ const numbersIn = (docs: readonly Doc[], path: FieldPath): readonly Value[] =>
  * Sums the integers exactly and collects the doubles for an exact sum, so that document order does not affect the
  * result.
  */
-function total(values: readonly Value[]): Readonly<{ integers: bigint; doubles: readonly number[] }> {
+function splitNumbers(values: readonly Value[]): Readonly<{ integers: bigint; doubles: readonly number[] }> {
   let integers = 0n;
   const doubles: number[] = [];
   for (const value of values) {
@@ -145,15 +146,15 @@ function total(values: readonly Value[]): Readonly<{ integers: bigint; doubles: 
 
 /** Returns an integer if all values are integers and the sum fits in 64 bits, otherwise a double. */
 function sum(values: readonly Value[]): Value {
-  const { integers, doubles } = total(values);
+  const { integers, doubles } = splitNumbers(values);
   if (doubles.length > 0) return double(exactSum([...doubles, ...doublesOf(integers)]));
-  const fits = integers >= MIN_INT64 && integers <= MAX_INT64;
-  return fits ? integer(integers) : double(Number(integers));
+  const fitsInt64 = integers >= MIN_INT64 && integers <= MAX_INT64;
+  return fitsInt64 ? integer(integers) : double(Number(integers));
 }
 
 function average(values: readonly Value[]): Value {
   if (values.length === 0) return NULL;
-  const { integers, doubles } = total(values);
+  const { integers, doubles } = splitNumbers(values);
   return double(exactSum([...doubles, ...doublesOf(integers)]) / values.length);
 }
 

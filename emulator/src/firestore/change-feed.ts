@@ -9,13 +9,13 @@ import type { Scope } from './query.ts';
 import { collectionOf, isOneCollection, isPathInScope } from './query-run.ts';
 
 /** A changed document, with its version before the first change that has not been reported yet. */
-export type Touched = Readonly<{ name: DocumentName; before: Doc | undefined }>;
+export type ChangedDocument = Readonly<{ name: DocumentName; before: Doc | undefined }>;
 
-export type Interest = Readonly<{ documents: ReadonlySet<string> } | { scope: Scope }>;
+export type WatchTarget = Readonly<{ documents: ReadonlySet<string> } | { scope: Scope }>;
 
-export type Watched = Readonly<{
+export type Watcher = Readonly<{
   /** Returns and clears the accumulated changes, keyed by full name. Undefined means that anything may have changed. */
-  take(): ReadonlyMap<string, Touched> | undefined;
+  take(): ReadonlyMap<string, ChangedDocument> | undefined;
   /** Returns whether there are changes to take. */
   isTouched(): boolean;
   end(): void;
@@ -26,29 +26,29 @@ export type ChangeFeed = Readonly<{
   /** Reports that all documents were removed. */
   cleared(): void;
   /** Calls `notify` asynchronously after a matching change. Watchers that share a `notify` function cause one call. */
-  watch(interest: Interest, notify: () => void): Watched;
+  watch(interest: WatchTarget, notify: () => void): Watcher;
   /** Distributes the pending changes to the watchers, so that `isTouched` reflects every commit so far. */
   settle(): void;
   watched(): number;
 }>;
 
 /** The maximum number of notifications per event loop turn. */
-const NOTIFIED_IN_A_TURN = 32;
+const MAX_NOTIFICATIONS_PER_TURN = 32;
 
-type Entry = {
-  readonly interest: Interest;
+type WatcherEntry = {
+  readonly interest: WatchTarget;
   readonly notify: () => void;
-  touched: Map<string, Touched>;
-  isAll: boolean;
+  touched: Map<string, ChangedDocument>;
+  isEverythingChanged: boolean;
 };
 
-export function changeFeed(): ChangeFeed {
-  const entries = new Set<Entry>();
-  const byKey = new Map<string, Set<Entry>>();
+export function createChangeFeed(): ChangeFeed {
+  const entries = new Set<WatcherEntry>();
+  const watchersByKey = new Map<string, Set<WatcherEntry>>();
   /** Watchers of more than one collection. Each is checked against every change. */
-  const scattered = new Set<Entry>();
-  let noted = new Map<string, Touched>();
-  const due = new Set<() => void>();
+  const multiCollectionWatchers = new Set<WatcherEntry>();
+  let pendingChanges = new Map<string, ChangedDocument>();
+  const pendingNotifications = new Set<() => void>();
   let isScheduled = false;
 
   function schedule(): void {
@@ -58,31 +58,31 @@ export function changeFeed(): ChangeFeed {
       isScheduled = false;
       settle();
       let notified = 0;
-      for (const notify of due) {
-        if (++notified > NOTIFIED_IN_A_TURN) break;
-        due.delete(notify);
+      for (const notify of pendingNotifications) {
+        if (++notified > MAX_NOTIFICATIONS_PER_TURN) break;
+        pendingNotifications.delete(notify);
         notify();
       }
-      if (due.size > 0) schedule();
+      if (pendingNotifications.size > 0) schedule();
     });
   }
 
   function settle(): void {
-    const touched = noted;
-    noted = new Map();
-    for (const [full, each] of touched) {
-      for (const entry of concerned(each.name)) {
-        if (!entry.touched.has(full)) entry.touched.set(full, each);
-        due.add(entry.notify);
+    const touched = pendingChanges;
+    pendingChanges = new Map();
+    for (const [fullName, changed] of touched) {
+      for (const entry of watchersOf(changed.name)) {
+        if (!entry.touched.has(fullName)) entry.touched.set(fullName, changed);
+        pendingNotifications.add(entry.notify);
       }
     }
-    if (due.size > 0) schedule();
+    if (pendingNotifications.size > 0) schedule();
   }
 
-  function* concerned(name: DocumentName): Iterable<Entry> {
-    yield* byKey.get(name.full) ?? [];
-    yield* byKey.get(name.collection) ?? [];
-    for (const entry of scattered) {
+  function* watchersOf(name: DocumentName): Iterable<WatcherEntry> {
+    yield* watchersByKey.get(name.full) ?? [];
+    yield* watchersByKey.get(name.collection) ?? [];
+    for (const entry of multiCollectionWatchers) {
       if ('scope' in entry.interest && isPathInScope(name.collection, entry.interest.scope)) yield entry;
     }
   }
@@ -91,38 +91,38 @@ export function changeFeed(): ChangeFeed {
     changed(changes) {
       if (entries.size === 0) return;
       for (const { name, before } of changes) {
-        if (!noted.has(name.full)) noted.set(name.full, { name, before });
+        if (!pendingChanges.has(name.full)) pendingChanges.set(name.full, { name, before });
       }
       schedule();
     },
     cleared() {
-      noted = new Map();
+      pendingChanges = new Map();
       for (const entry of entries) {
-        entry.isAll = true;
-        due.add(entry.notify);
+        entry.isEverythingChanged = true;
+        pendingNotifications.add(entry.notify);
       }
-      if (due.size > 0) schedule();
+      if (pendingNotifications.size > 0) schedule();
     },
     watch(interest, notify) {
-      const entry: Entry = { interest, notify, touched: new Map(), isAll: false };
-      const places = placesOf(interest, byKey, scattered);
+      const entry: WatcherEntry = { interest, notify, touched: new Map(), isEverythingChanged: false };
+      const watcherSets = watcherSetsFor(interest, watchersByKey, multiCollectionWatchers);
       entries.add(entry);
-      for (const place of places) place.add(entry);
+      for (const watcherSet of watcherSets) watcherSet.add(entry);
       return {
         take() {
-          const touched = entry.isAll ? undefined : entry.touched;
+          const touched = entry.isEverythingChanged ? undefined : entry.touched;
           entry.touched = new Map();
-          entry.isAll = false;
+          entry.isEverythingChanged = false;
           return touched;
         },
-        isTouched: () => entry.isAll || entry.touched.size > 0,
+        isTouched: () => entry.isEverythingChanged || entry.touched.size > 0,
         end() {
           entries.delete(entry);
-          scattered.delete(entry);
+          multiCollectionWatchers.delete(entry);
           for (const key of keysOf(interest)) {
-            const place = byKey.get(key);
-            place?.delete(entry);
-            if (place?.size === 0) byKey.delete(key);
+            const watcherSet = watchersByKey.get(key);
+            watcherSet?.delete(entry);
+            if (watcherSet?.size === 0) watchersByKey.delete(key);
           }
         },
       };
@@ -136,21 +136,21 @@ export function changeFeed(): ChangeFeed {
  * Document names and collection paths cannot collide as keys: a full name starts with `projects/` and contains
  * `/documents/`, and a collection path has an odd number of segments.
  */
-function keysOf(interest: Interest): readonly string[] {
+function keysOf(interest: WatchTarget): readonly string[] {
   if ('documents' in interest) return [...interest.documents];
   return isOneCollection(interest.scope) ? [collectionOf(interest.scope)] : [];
 }
 
-function placesOf(
-  interest: Interest,
-  byKey: Map<string, Set<Entry>>,
-  scattered: Set<Entry>,
-): readonly Set<Entry>[] {
+function watcherSetsFor(
+  interest: WatchTarget,
+  watchersByKey: Map<string, Set<WatcherEntry>>,
+  multiCollectionWatchers: Set<WatcherEntry>,
+): readonly Set<WatcherEntry>[] {
   const keys = keysOf(interest);
-  if (keys.length === 0) return [scattered];
+  if (keys.length === 0) return [multiCollectionWatchers];
   return keys.map((key) => {
-    const place = byKey.get(key) ?? new Set();
-    byKey.set(key, place);
-    return place;
+    const watcherSet = watchersByKey.get(key) ?? new Set();
+    watchersByKey.set(key, watcherSet);
+    return watcherSet;
   });
 }

@@ -1,7 +1,7 @@
 /** Implements Commit (atomic), BatchWrite (independent writes), BeginTransaction and Rollback. */
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
-import type { Committed, Database } from './database.ts';
+import type { CommitResult, Database } from './database.ts';
 import { parseDatabase } from './names.ts';
 import {
   type BatchWriteRequest,
@@ -13,7 +13,7 @@ import {
 } from './requests.ts';
 import type { WireWrite } from './writes.ts';
 
-type DatabaseNamed = (name: string) => Database;
+type DatabaseLookup = (name: string) => Database;
 
 /** The maximum size of a write request (https://firebase.google.com/docs/firestore/quotas, 10 MiB). */
 const MAX_REQUEST_BYTES = 10 * 1024 * 1024;
@@ -27,19 +27,23 @@ export function checkRequestSize(bytes: number): void {
   }
 }
 
-export async function commit(databases: DatabaseNamed, request: CommitRequest, signal: AbortSignal) {
+export async function commit(getDatabase: DatabaseLookup, request: CommitRequest, signal: AbortSignal) {
   const transaction = request.transaction.length === 0 ? undefined : request.transaction;
-  const database = databases(parseDatabase(request.database));
-  const committed = await database.commit(request.writes, transaction, signal);
-  return { writeResults: writeResults(committed), commitTime: toWireTime(committed.commitTime) };
+  const database = getDatabase(parseDatabase(request.database));
+  const commitResult = await database.commit(request.writes, transaction, signal);
+  return { writeResults: writeResults(commitResult), commitTime: toWireTime(commitResult.commitTime) };
 }
 
-export async function batchWrite(databases: DatabaseNamed, request: BatchWriteRequest, signal: AbortSignal) {
-  const database = databases(parseDatabase(request.database));
+export async function batchWrite(
+  getDatabase: DatabaseLookup,
+  request: BatchWriteRequest,
+  signal: AbortSignal,
+) {
+  const database = getDatabase(parseDatabase(request.database));
   const names = request.writes.map(nameOf);
-  const twice = names.find((name, i) => name !== undefined && names.indexOf(name) !== i);
-  if (twice !== undefined) {
-    throw invalidArgument(`a BatchWrite may write a document once only; it writes ${twice} twice`);
+  const duplicateName = names.find((name, i) => name !== undefined && names.indexOf(name) !== i);
+  if (duplicateName !== undefined) {
+    throw invalidArgument(`a BatchWrite may write a document once only; it writes ${duplicateName} twice`);
   }
   const outcomes = await Promise.all(request.writes.map((write) => writeOne(database, write, signal)));
   return {
@@ -48,13 +52,13 @@ export async function batchWrite(databases: DatabaseNamed, request: BatchWriteRe
   };
 }
 
-export function beginTransaction(databases: DatabaseNamed, request: BeginRequest) {
+export function beginTransaction(getDatabase: DatabaseLookup, request: BeginRequest) {
   const options = parseOptions(request.options);
-  return { transaction: databases(parseDatabase(request.database)).begin(options) };
+  return { transaction: getDatabase(parseDatabase(request.database)).begin(options) };
 }
 
-export function rollback(databases: DatabaseNamed, request: RollbackRequest) {
-  databases(parseDatabase(request.database)).rollback(request.transaction);
+export function rollback(getDatabase: DatabaseLookup, request: RollbackRequest) {
+  getDatabase(parseDatabase(request.database)).rollback(request.transaction);
   return {};
 }
 
@@ -68,7 +72,7 @@ async function writeOne(database: Database, write: WireWrite, signal: AbortSigna
   }
 }
 
-const writeResults = ({ results }: Committed) =>
+const writeResults = ({ results }: CommitResult) =>
   results.map(({ updateTime, transformResults }) => ({
     updateTime: toWireTime(updateTime),
     transformResults,

@@ -7,19 +7,19 @@ import { status } from '@grpc/grpc-js';
 import type { Clock } from '../clock.ts';
 import { invalidArgument, StatusError } from '../edge/status.ts';
 import { forEach, runInTurns, type Steps } from '../steps.ts';
-import { type ChangeFeed, changeFeed } from './change-feed.ts';
+import { type ChangeFeed, createChangeFeed } from './change-feed.ts';
 import type { DatabaseOptions } from './database-options.ts';
 import type { Change, Doc } from './doc.ts';
 import { type Documents, documents, type View } from './documents.ts';
-import { history } from './history.ts';
+import { createHistory } from './history.ts';
 import { parseDefinitions } from './index-definitions.ts';
 import { indexEntryCheck } from './index-entry-limits.ts';
 import type { Index } from './indexes.ts';
 import type { Attempt, Owner } from './lock-types.ts';
 import { lockTable } from './locks.ts';
 import type { Query } from './query.ts';
-import { alters, overlap, type QueryRange, stretchesOf } from './query-run.ts';
-import type { Reading, Selector } from './reading.ts';
+import { alters, overlap, type QueryRange, indexRangesOf } from './query-run.ts';
+import type { ReadOperation, ConsistencySelector } from './reading.ts';
 import { databaseTime, type Microseconds } from './time.ts';
 import { type Transaction, type TransactionOptions, transactions } from './transactions.ts';
 import { type Plan, parseWrite, planWrites, type WireWrite } from './writes.ts';
@@ -31,7 +31,7 @@ type ReadResult<T> = Readonly<{
   began: Buffer | undefined;
 }>;
 
-export type Committed = Readonly<{ commitTime: Microseconds; results: Plan['results'] }>;
+export type CommitResult = Readonly<{ commitTime: Microseconds; results: Plan['results'] }>;
 
 export type DatabaseStats = Readonly<{
   documents: number;
@@ -43,7 +43,11 @@ export type DatabaseStats = Readonly<{
 }>;
 
 export type Database = Readonly<{
-  read<T>(selector: Selector, reading: Reading<T>, signal?: AbortSignal): Promise<ReadResult<T>>;
+  read<T>(
+    selector: ConsistencySelector,
+    reading: ReadOperation<T>,
+    signal?: AbortSignal,
+  ): Promise<ReadResult<T>>;
   /** Builds a query's indexes without blocking other calls. Returns undefined if they are already complete. */
   buildIndexes(query: Query): Promise<unknown> | undefined;
   /** Returns the number of index builds in progress. */
@@ -53,7 +57,7 @@ export type Database = Readonly<{
     writes: readonly WireWrite[],
     transaction: Uint8Array | undefined,
     signal?: AbortSignal,
-  ): Promise<Committed>;
+  ): Promise<CommitResult>;
   begin(options: TransactionOptions): Buffer;
   rollback(transaction: Uint8Array): void;
   /** Returns the committed state, which is valid only until the next `await`. */
@@ -76,74 +80,74 @@ export type Database = Readonly<{
 }>;
 
 /** The number of index build steps that a query runs synchronously, enough for a few hundred documents. */
-const BUILT_AT_ONCE = 1_000;
+const SYNC_BUILD_STEPS = 1_000;
 
 export function database(name: string, clock: Clock, options: DatabaseOptions = {}): Database {
   const { onWritten = () => undefined, after = 0 } = options;
   const { checkEntries = indexEntryCheck(parseDefinitions({}, 'indexes')) } = options;
   const store = documents();
   const time = databaseTime(clock, after);
-  const past = history();
+  const changeHistory = createHistory();
   const locks = lockTable<QueryRange, Change>(clock, { overlap, alters });
-  const open = transactions(clock, locks, store, time, past);
-  const feed = changeFeed();
+  const openTransactions = transactions(clock, locks, store, time, changeHistory);
+  const feed = createChangeFeed();
   /** Queries that need the same index share one build, and therefore one time slice per event loop turn. */
   const builds = new Map<Index, Promise<void>>();
-  let clears = 0;
+  let clearCount = 0;
 
   function* build(index: Index): Steps {
-    const clearsBefore = clears;
+    const initialClearCount = clearCount;
     while (!index.build(1)) {
       yield;
       // The database was cleared, which discarded the index.
-      if (clears !== clearsBefore) return;
+      if (clearCount !== initialClearCount) return;
     }
   }
 
   function buildIndexes(query: Query): Promise<unknown> | undefined {
-    const waits = stretchesOf(store, query).flatMap(({ index }) => {
-      if (index.build(builds.has(index) ? 1 : BUILT_AT_ONCE)) return [];
-      const built = builds.get(index) ?? runInTurns(build(index)).finally(() => builds.delete(index));
-      builds.set(index, built);
-      return built;
+    const pendingBuilds = indexRangesOf(store, query).flatMap(({ index }) => {
+      if (index.build(builds.has(index) ? 1 : SYNC_BUILD_STEPS)) return [];
+      const buildPromise = builds.get(index) ?? runInTurns(build(index)).finally(() => builds.delete(index));
+      builds.set(index, buildPromise);
+      return buildPromise;
     });
-    return waits.length === 0 ? undefined : Promise.all(waits);
+    return pendingBuilds.length === 0 ? undefined : Promise.all(pendingBuilds);
   }
 
-  function readIn<T>(
+  function readInTransaction<T>(
     transaction: Transaction,
-    reading: Reading<T>,
+    reading: ReadOperation<T>,
     signal: AbortSignal | undefined,
   ): Promise<Readonly<{ result: T; readTime: Microseconds }>> {
     const { snapshot, owner } = transaction;
     if (snapshot !== undefined) {
       return Promise.resolve({ result: reading.look(snapshot.view).result, readTime: snapshot.time });
     }
-    let found: ReturnType<typeof reading.look> | undefined;
+    let readResult: ReturnType<typeof reading.look> | undefined;
     const attempt: Attempt<QueryRange, Change, Readonly<{ result: T; readTime: Microseconds }>> = {
       ...(reading.range === undefined ? {} : { range: reading.range }),
       look() {
-        found = reading.look(store);
-        return found;
+        readResult = reading.look(store);
+        return readResult;
       },
       run() {
-        if (found === undefined) throw new Error('a read got its locks before it looked');
-        return { result: found.result, readTime: time.read() };
+        if (readResult === undefined) throw new Error('a read got its locks before it looked');
+        return { result: readResult.result, readTime: time.read() };
       },
     };
-    return open.during(transaction, () => locks.request(owner, attempt, signal));
+    return openTransactions.during(transaction, () => locks.request(owner, attempt, signal));
   }
 
   async function commitAs(
     owner: Owner,
     writes: readonly WireWrite[],
     signal: AbortSignal | undefined,
-  ): Promise<Committed> {
+  ): Promise<CommitResult> {
     const parsed = writes.map((write) => parseWrite(write, name));
     const names = [...new Set(parsed.map((write) => write.name.full))];
     let commitTime: Microseconds = 0;
     let plan: Plan = { changes: [], results: [] };
-    const attempt: Attempt<QueryRange, Change, Committed> = {
+    const attempt: Attempt<QueryRange, Change, CommitResult> = {
       isLast: true,
       look: () => ({ documents: names }),
       plan() {
@@ -153,7 +157,7 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
       },
       run() {
         store.apply(plan.changes);
-        past.record(plan.changes, commitTime);
+        changeHistory.record(plan.changes, commitTime);
         feed.changed(plan.changes);
         onWritten(plan.changes);
         return { commitTime, results: plan.results };
@@ -163,38 +167,42 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
   }
 
   function clear(): void {
-    clears += 1;
-    open.endAll();
+    clearCount += 1;
+    openTransactions.endAll();
     store.clear();
-    past.forget(time.latest());
+    changeHistory.forget(time.latest());
     feed.cleared();
   }
 
   return {
     async read(selector, reading, signal) {
-      const clearsBefore = clears;
-      const building = reading.range && buildIndexes(reading.range.query);
-      if (building !== undefined) {
+      const initialClearCount = clearCount;
+      const indexBuild = reading.range && buildIndexes(reading.range.query);
+      if (indexBuild !== undefined) {
         await (selector.kind === 'transaction'
-          ? open.during(open.get(selector.id), () => building)
-          : building);
+          ? openTransactions.during(openTransactions.get(selector.id), () => indexBuild)
+          : indexBuild);
       }
-      if (clears !== clearsBefore) throw new StatusError(status.UNAVAILABLE, 'The database was emptied.');
+      if (clearCount !== initialClearCount)
+        throw new StatusError(status.UNAVAILABLE, 'The database was emptied.');
       switch (selector.kind) {
         case 'transaction':
-          return { ...(await readIn(open.get(selector.id), reading, signal)), began: undefined };
+          return {
+            ...(await readInTransaction(openTransactions.get(selector.id), reading, signal)),
+            began: undefined,
+          };
         case 'newTransaction': {
-          const transaction = open.begin(selector.options);
+          const transaction = openTransactions.begin(selector.options);
           try {
-            return { ...(await readIn(transaction, reading, signal)), began: transaction.id };
+            return { ...(await readInTransaction(transaction, reading, signal)), began: transaction.id };
           } catch (error) {
             // The client never received the transaction's ID, so it cannot end the transaction itself.
-            open.end(transaction);
+            openTransactions.end(transaction);
             throw error;
           }
         }
         case 'readTime': {
-          const view = store.before(past.since(selector.time, time.read()));
+          const view = store.before(changeHistory.since(selector.time, time.read()));
           return { result: reading.look(view).result, readTime: selector.time, began: undefined };
         }
         case 'strong':
@@ -203,44 +211,44 @@ export function database(name: string, clock: Clock, options: DatabaseOptions = 
     },
     async commit(writes, id, signal) {
       if (id === undefined) {
-        const owner = locks.owner(open.nextAge(), () => undefined);
+        const owner = locks.owner(openTransactions.nextAge(), () => undefined);
         return await commitAs(owner, writes, signal);
       }
-      const transaction = open.get(id);
+      const transaction = openTransactions.get(id);
       try {
         if (transaction.snapshot !== undefined && writes.length > 0) {
           throw invalidArgument('a read-only transaction may not write');
         }
-        open.supersede(transaction);
-        return await open.during(transaction, () => commitAs(transaction.owner, writes, signal));
+        openTransactions.supersede(transaction);
+        return await openTransactions.during(transaction, () => commitAs(transaction.owner, writes, signal));
       } finally {
-        open.end(transaction);
+        openTransactions.end(transaction);
       }
     },
     buildIndexes,
     building: () => builds.size,
-    begin: (options) => open.begin(options).id,
-    rollback: (id) => open.rollback(id),
+    begin: (options) => openTransactions.begin(options).id,
+    rollback: (id) => openTransactions.rollback(id),
     committed: store,
     current: () => ({ view: store, readTime: time.read() }),
     feed,
     stats: () => ({
       documents: store.count(),
-      openTransactions: open.open(),
+      openTransactions: openTransactions.open(),
       heldLocks: locks.held(),
       waitingRequests: locks.waiting(),
       replacedDocuments: store.replaced(),
     }),
     clear,
     end(error) {
-      locks.refuseWaiting(error);
+      locks.rejectWaiting(error);
       clear();
     },
     *restore(docs) {
       yield* forEach(docs, (doc) => store.apply([{ name: doc.name, before: undefined, after: doc }]));
       return (latest) => {
         time.skipTo(latest);
-        past.forget(Math.max(Math.floor(clock.now() * 1_000), latest));
+        changeHistory.forget(Math.max(Math.floor(clock.now() * 1_000), latest));
       };
     },
     latest: time.latest,

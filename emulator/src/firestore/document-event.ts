@@ -13,7 +13,7 @@ import type { Doc } from './doc.ts';
 import { pathOf } from './names.ts';
 import { toWireDocument } from './requests.ts';
 
-const CREATED = 'google.cloud.firestore.document.v1.created';
+const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
 
 const SCHEMA =
   'https://github.com/googleapis/google-cloudevents/blob/main/proto/google/events/cloud/firestore/v1/data.proto';
@@ -23,15 +23,15 @@ const LOCATION = 'us-central1';
 /** The protobuf tag of `value`, which is field 1 of DocumentEventData and is length-delimited. */
 const VALUE_TAG = 1 * 8 + 2;
 
-export type SentEvent = Readonly<{ headers: Readonly<Record<string, string>>; body: Buffer }>;
+export type HttpEvent = Readonly<{ headers: Readonly<Record<string, string>>; body: Buffer }>;
 
-export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string): SentEvent {
+export function createdEvent(definition: ServiceDefinition, doc: Doc, id: string): HttpEvent {
   const [, project = '', , database = ''] = doc.name.full.split('/');
   const document = pathOf(doc.name);
   const attributes = {
     specversion: '1.0',
     id,
-    type: CREATED,
+    type: CREATED_EVENT_TYPE,
     source: `//firestore.googleapis.com/projects/${project}/databases/${database}`,
     subject: `documents/${document}`,
     time: writeMicros(doc.createTime),

@@ -12,7 +12,7 @@ import type { WireValue } from './values.ts';
 import type { WireMask, WireWrite } from './writes.ts';
 
 type WireDocument = Readonly<{ name: string; fields: Readonly<Record<string, WireValue>> }> | null;
-type DatabaseNamed = (name: string) => Database;
+type DatabaseLookup = (name: string) => Database;
 
 export type CreateDocumentRequest = Readonly<{
   parent: string;
@@ -35,7 +35,7 @@ const ID_LENGTH = 20;
 const ID_CHARACTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 
 export async function createDocument(
-  databases: DatabaseNamed,
+  getDatabase: DatabaseLookup,
   request: CreateDocumentRequest,
   signal: AbortSignal,
 ) {
@@ -48,46 +48,52 @@ export async function createDocument(
   const name = `${parent}/${collectionId}/${documentId === '' ? newId() : documentId}`;
   const update = { name, fields: document?.fields ?? {} };
   const currentDocument: WirePrecondition = { conditionType: 'exists', exists: false };
-  return await write(
-    databases,
+  return await commitWrite(
+    getDatabase,
     name,
-    { ...EMPTY, operation: 'update', update, currentDocument },
+    { ...WRITE_DEFAULTS, operation: 'update', update, currentDocument },
     mask,
     signal,
   );
 }
 
 export async function updateDocument(
-  databases: DatabaseNamed,
+  getDatabase: DatabaseLookup,
   { document: update, updateMask, mask, currentDocument }: UpdateDocumentRequest,
   signal: AbortSignal,
 ) {
   if (update === null) throw invalidArgument('UpdateDocument needs a document');
-  const asked: WireWrite = { ...EMPTY, operation: 'update', update, updateMask, currentDocument };
-  return await write(databases, update.name, asked, mask, signal);
+  const wireWrite: WireWrite = {
+    ...WRITE_DEFAULTS,
+    operation: 'update',
+    update,
+    updateMask,
+    currentDocument,
+  };
+  return await commitWrite(getDatabase, update.name, wireWrite, mask, signal);
 }
 
 export async function deleteDocument(
-  databases: DatabaseNamed,
+  getDatabase: DatabaseLookup,
   { name, currentDocument }: DeleteDocumentRequest,
   signal: AbortSignal,
 ) {
-  const asked: WireWrite = { ...EMPTY, operation: 'delete', delete: name, currentDocument };
-  await databases(databaseOf(name)).commit([asked], undefined, signal);
+  const wireWrite: WireWrite = { ...WRITE_DEFAULTS, operation: 'delete', delete: name, currentDocument };
+  await getDatabase(databaseOf(name)).commit([wireWrite], undefined, signal);
   return {};
 }
 
-const EMPTY = { updateMask: null, updateTransforms: [], currentDocument: null };
+const WRITE_DEFAULTS = { updateMask: null, updateTransforms: [], currentDocument: null };
 
-async function write(
-  databases: DatabaseNamed,
+async function commitWrite(
+  getDatabase: DatabaseLookup,
   name: string,
-  asked: WireWrite,
+  wireWrite: WireWrite,
   wireMask: WireMask,
   signal: AbortSignal,
 ) {
   const mask = parseMask(wireMask);
-  const { results } = await databases(databaseOf(name)).commit([asked], undefined, signal);
+  const { results } = await getDatabase(databaseOf(name)).commit([wireWrite], undefined, signal);
   const doc = results[0]?.doc;
   if (doc === undefined) throw new Error(`the write of ${name} left no document`);
   return toWireDocument(doc, mask);

@@ -4,10 +4,10 @@
  */
 import { type LargeMap, largeMap } from '../large-map.ts';
 import type { Change, Doc } from './doc.ts';
-import { compareEntries, entriesIn, type Order } from './entries.ts';
+import { compareEntries, indexEntriesOf, type Order } from './entries.ts';
 import { type Index, type Indexes, indexes } from './indexes.ts';
 import { collectionIdOf, type DocumentName } from './names.ts';
-import { type Taken, versions } from './versions.ts';
+import { type OpenSnapshot, versions } from './versions.ts';
 
 export type View = Readonly<{
   get(name: DocumentName): Doc | undefined;
@@ -25,10 +25,10 @@ export type Documents = View &
   Readonly<{
     /** Applies one commit's changes. It cannot fail, so the commit is atomic. */
     apply(changes: readonly Change[]): void;
-    /** Returns a view that later commits do not affect. It shows the current state, with the `past` changes undone. */
-    snapshot(past?: ReadonlyMap<string, Change>): Snapshot;
-    /** Returns a view with the `past` changes undone. It is valid only until the next commit. */
-    before(past: ReadonlyMap<string, Change>): View;
+    /** Returns a view that later commits do not affect. It shows the current state, with the `pastChanges` changes undone. */
+    snapshot(pastChanges?: ReadonlyMap<string, Change>): Snapshot;
+    /** Returns a view with the `pastChanges` changes undone. It is valid only until the next commit. */
+    before(pastChanges: ReadonlyMap<string, Change>): View;
     /** Returns all committed documents, grouped by collection. */
     all(): readonly (readonly Doc[])[];
     count(): number;
@@ -48,14 +48,14 @@ export const groupPath = (collectionId: string): string => `/${collectionId}`;
 const groupPathOf = (name: DocumentName): string => groupPath(collectionIdOf(name));
 
 /** Smaller collections are scanned. */
-const MIN_INDEXED = 200;
+const MIN_DOCS_TO_INDEX = 200;
 
 export function documents(): Documents {
   const collections = new Map<string, Collection>();
   const groups = new Map<string, Group>();
-  const replaced = versions();
+  const oldVersions = versions();
 
-  const put = (change: Change): void => {
+  const applyChange = (change: Change): void => {
     const { name, after } = change;
     const collection = collections.get(name.collection) ?? {
       docs: largeMap<string, Doc>(),
@@ -90,7 +90,7 @@ export function documents(): Documents {
       [],
     ordered(path, orders) {
       const [collection, group] = [collections.get(path), groups.get(path)];
-      if ((collection?.docs.size() ?? group?.size ?? 0) < MIN_INDEXED) return undefined;
+      if ((collection?.docs.size() ?? group?.size ?? 0) < MIN_DOCS_TO_INDEX) return undefined;
       return (collection ?? group)?.indexes.get(orders, current.collection(path));
     },
     collections: () => collections.keys(),
@@ -99,18 +99,21 @@ export function documents(): Documents {
   return {
     ...current,
     apply(changes) {
-      replaced.record(changes);
-      for (const change of changes) put(change);
+      oldVersions.record(changes);
+      for (const change of changes) applyChange(change);
     },
-    snapshot(past = new Map()) {
-      const taken = replaced.open();
-      return { ...viewBefore(current, undone(past, taken)), close: taken.close };
+    snapshot(pastChanges = new Map()) {
+      const snapshotVersions = oldVersions.open();
+      return {
+        ...viewBefore(current, combineChanges(pastChanges, snapshotVersions)),
+        close: snapshotVersions.close,
+      };
     },
-    before: (past) => viewBefore(current, undone(past, undefined)),
+    before: (pastChanges) => viewBefore(current, combineChanges(pastChanges, undefined)),
     all: () => Array.from(collections.values(), ({ docs }) => docs.toArray()),
     count: () => groups.values().reduce((sum, { size }) => sum + size, 0),
     countIn: (path) => collections.get(path)?.docs.size() ?? 0,
-    replaced: replaced.kept,
+    replaced: oldVersions.kept,
     clear() {
       collections.clear();
       groups.clear();
@@ -118,32 +121,36 @@ export function documents(): Documents {
   };
 }
 
-type Undone = Pick<Taken, 'changeOf' | 'changes'>;
+type ChangesToUndo = Pick<OpenSnapshot, 'changeOf' | 'changes'>;
 
-/** Combines the `past` changes with the changes since the snapshot. For the same document, `past` takes precedence. */
-const undone = (past: ReadonlyMap<string, Change>, taken: Taken | undefined): Undone => ({
-  changeOf: (name) => past.get(name) ?? taken?.changeOf(name),
+/** Combines the `pastChanges` changes with the changes since the snapshot. For the same document, `pastChanges` takes precedence. */
+const combineChanges = (
+  pastChanges: ReadonlyMap<string, Change>,
+  snapshotVersions: OpenSnapshot | undefined,
+): ChangesToUndo => ({
+  changeOf: (name) => pastChanges.get(name) ?? snapshotVersions?.changeOf(name),
   *changes() {
-    yield* past.values();
-    for (const change of taken?.changes() ?? []) if (!past.has(change.name.full)) yield change;
+    yield* pastChanges.values();
+    for (const change of snapshotVersions?.changes() ?? [])
+      if (!pastChanges.has(change.name.full)) yield change;
   },
 });
 
 /** The current view with the changes undone. */
-function viewBefore(current: View, taken: Undone): View {
-  const isUnchanged = (doc: Doc): boolean => taken.changeOf(doc.name.full) === undefined;
-  const replacedIn = (path: string): readonly Doc[] =>
-    [...taken.changes()].flatMap(({ name, before }) =>
+function viewBefore(current: View, changesToUndo: ChangesToUndo): View {
+  const isUnchanged = (doc: Doc): boolean => changesToUndo.changeOf(doc.name.full) === undefined;
+  const oldVersionsIn = (path: string): readonly Doc[] =>
+    [...changesToUndo.changes()].flatMap(({ name, before }) =>
       name.collection === path || groupPathOf(name) === path ? (before ?? []) : [],
     );
   return {
     get(name) {
-      const change = taken.changeOf(name.full);
+      const change = changesToUndo.changeOf(name.full);
       return change === undefined ? current.get(name) : change.before;
     },
     *collection(path) {
       for (const doc of current.collection(path)) if (isUnchanged(doc)) yield doc;
-      yield* replacedIn(path);
+      yield* oldVersionsIn(path);
     },
     /** Merges the current index's unchanged entries with the old versions of the changed documents. */
     ordered(path, orders) {
@@ -152,22 +159,25 @@ function viewBefore(current: View, taken: Undone): View {
       return {
         build: index.build,
         *from(isBefore) {
-          const old = replacedIn(path)
-            .flatMap((doc) => entriesIn(orders, doc))
+          const oldEntries = oldVersionsIn(path)
+            .flatMap((doc) => indexEntriesOf(orders, doc))
             .filter((entry) => !isBefore(entry))
             .sort((a, b) => compareEntries(a, b, orders))
             .values();
-          let next = old.next().value;
+          let next = oldEntries.next().value;
           for (const entry of index.from(isBefore)) {
-            for (; next && compareEntries(next, entry, orders) < 0; next = old.next().value) yield next;
+            for (; next && compareEntries(next, entry, orders) < 0; next = oldEntries.next().value)
+              yield next;
             if (isUnchanged(entry.doc)) yield entry;
           }
-          if (next) yield* [next, ...old];
+          if (next) yield* [next, ...oldEntries];
         },
       };
     },
     *collections() {
-      const paths = new Set([...taken.changes()].flatMap(({ before }) => before?.name.collection ?? []));
+      const paths = new Set(
+        [...changesToUndo.changes()].flatMap(({ before }) => before?.name.collection ?? []),
+      );
       for (const path of current.collections()) {
         // A collection that has only new documents did not exist at that time.
         if (Iterator.from(current.collection(path)).some(isUnchanged)) paths.add(path);

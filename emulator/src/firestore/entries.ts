@@ -11,7 +11,7 @@ export type Order = Readonly<{ path: FieldPath; sign: 1 | -1; byElement?: true }
 export type Entry = Readonly<{ doc: Doc; keys: readonly Value[] }>;
 
 /** Returns undefined if the document lacks an ordered field, because it is then not in the index. */
-export function entryIn(orders: readonly Order[], doc: Doc): Entry | undefined {
+export function indexEntryOf(orders: readonly Order[], doc: Doc): Entry | undefined {
   const keys: Value[] = [];
   for (const { path } of orders) {
     // Names are compared directly, and orders after the name have no effect.
@@ -25,8 +25,8 @@ export function entryIn(orders: readonly Order[], doc: Doc): Entry | undefined {
 }
 
 /** Returns a document's index entries: one per distinct element for a `byElement` index, otherwise at most one. */
-export function entriesIn(orders: readonly Order[], doc: Doc): readonly Entry[] {
-  const entry = entryIn(orders, doc);
+export function indexEntriesOf(orders: readonly Order[], doc: Doc): readonly Entry[] {
+  const entry = indexEntryOf(orders, doc);
   if (entry === undefined) return [];
   if (!orders[0]?.byElement) return [entry];
   const [array] = entry.keys;

@@ -12,16 +12,16 @@ export type WireExplain = Readonly<{ analyze: boolean }> | null | undefined;
  * `read` counts the documents that the query returned or its offset skipped. An aggregation is billed only for their
  * index entries.
  */
-type Executed = Readonly<{
+type ExecutionStats = Readonly<{
   resultsReturned: number;
   read: number;
   isAggregation: boolean;
   milliseconds: number;
 }>;
 
-/** `executed` is undefined if the query was only planned. */
-export function explainMetrics(plans: readonly IndexPlan[], executed: Executed | undefined): object {
-  const used = plans.flatMap(({ queryScope, indexes, vector }) => {
+/** `execution` is undefined if the query was only planned. */
+export function explainMetrics(plans: readonly IndexPlan[], execution: ExecutionStats | undefined): object {
+  const usedIndexes = plans.flatMap(({ queryScope, indexes, vector }) => {
     const scope = queryScope === 'COLLECTION' ? 'Collection' : 'Collection Group';
     const properties = [
       ...indexes.map(propertiesOf),
@@ -29,22 +29,22 @@ export function explainMetrics(plans: readonly IndexPlan[], executed: Executed |
     ];
     return properties.map((each) => ({ query_scope: scope, properties: each }));
   });
-  const distinct = new Map(used.map((each) => [JSON.stringify(each), struct(each)]));
+  const distinct = new Map(usedIndexes.map((each) => [JSON.stringify(each), toStruct(each)]));
   return {
     planSummary: { indexesUsed: [...distinct.values()] },
-    executionStats: executed === undefined ? null : statsOf(executed),
+    executionStats: execution === undefined ? null : statsOf(execution),
   };
 }
 
 /** The real service bills at least one read, and one read per 1,000 index entries of an aggregation. */
-function statsOf({ resultsReturned, read, isAggregation, milliseconds }: Executed): object {
+function statsOf({ resultsReturned, read, isAggregation, milliseconds }: ExecutionStats): object {
   const [documents, entries] = isAggregation ? [0, read] : [read, 0];
   const nanoseconds = Math.round(milliseconds * 1e6);
   return {
     resultsReturned: String(resultsReturned),
     executionDuration: { seconds: String(Math.floor(nanoseconds / 1e9)), nanos: nanoseconds % 1e9 },
     readOperations: String(Math.max(1, documents + Math.ceil(entries / 1_000))),
-    debugStats: struct({
+    debugStats: toStruct({
       documents_scanned: documents,
       index_entries_scanned: read,
       billing_details: {
@@ -60,20 +60,20 @@ function statsOf({ resultsReturned, read, isAggregation, milliseconds }: Execute
 const ORDERS = { ASCENDING: 'ASC', DESCENDING: 'DESC', CONTAINS: 'CONTAINS' } as const;
 
 const propertiesOf = ({ fields, nameOrder }: Index): string =>
-  `(${[...fields, { path: '__name__', kind: nameOrder }].map(partOf).join(', ')})`;
+  `(${[...fields, { path: '__name__', kind: nameOrder }].map(formatIndexField).join(', ')})`;
 
 /** The real service's format for the vector field is undocumented. */
 const vectorProperties = ({ fields, path, dimension }: VectorIndex): string =>
-  `(${[...fields.map(partOf), `${path} VECTOR<${dimension}>`].join(', ')})`;
+  `(${[...fields.map(formatIndexField), `${path} VECTOR<${dimension}>`].join(', ')})`;
 
-const partOf = ({ path, kind }: IndexField): string => `${path} ${ORDERS[kind]}`;
+const formatIndexField = ({ path, kind }: IndexField): string => `${path} ${ORDERS[kind]}`;
 
 /** The real service writes numbers as strings here. */
-const struct = (values: object): object => ({
+const toStruct = (values: object): object => ({
   fields: Object.fromEntries(
     Object.entries(values).map(([key, value]: [string, object | string | number]) => [
       key,
-      typeof value === 'object' ? { structValue: struct(value) } : { stringValue: String(value) },
+      typeof value === 'object' ? { structValue: toStruct(value) } : { stringValue: String(value) },
     ]),
   ),
 });

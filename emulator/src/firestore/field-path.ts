@@ -8,20 +8,20 @@ import { type Fields, fieldsOf, type Value } from './values.ts';
 export type FieldPath = readonly string[];
 
 /** The field path that refers to the document's name in a filter, order or projection. */
-export const NAME = '__name__';
+export const NAME_FIELD = '__name__';
 
 /** The maximum size of a path, including its periods (https://cloud.google.com/firestore/quotas). */
 const MAX_PATH_BYTES = 1_500;
 
-const SIMPLE = /[A-Za-z_][A-Za-z0-9_]*/y;
-const QUOTED = /`((?:[^`\\]|\\[^])+)`/y;
+const SIMPLE_SEGMENT = /[A-Za-z_][A-Za-z0-9_]*/y;
+const QUOTED_SEGMENT = /`((?:[^`\\]|\\[^])+)`/y;
 
 /** Throws INVALID_ARGUMENT for a path that is not well formed. */
 export function parseFieldPath(text: string): FieldPath {
   const segments: string[] = [];
   let position = 0;
   for (;;) {
-    const pattern = text[position] === '`' ? QUOTED : SIMPLE;
+    const pattern = text[position] === '`' ? QUOTED_SEGMENT : SIMPLE_SEGMENT;
     pattern.lastIndex = position;
     const match = pattern.exec(text);
     if (match === null) throw invalidArgument(`"${text}" is not a field path: see position ${position}`);
@@ -39,7 +39,7 @@ function checkLength(path: FieldPath): FieldPath {
   throw invalidArgument(`a field path is longer than ${MAX_PATH_BYTES} bytes`);
 }
 
-export const isName = (path: FieldPath): boolean => path.length === 1 && path[0] === NAME;
+export const isName = (path: FieldPath): boolean => path.length === 1 && path[0] === NAME_FIELD;
 
 /** Returns the canonical form of a path, for use in map keys and sorting. */
 export const formatFieldPath = (path: FieldPath): string =>
@@ -50,12 +50,12 @@ export const formatFieldPath = (path: FieldPath): string =>
     .join('.');
 
 export function getField(fields: Fields, path: FieldPath): Value | undefined {
-  let at: Fields | undefined = fields;
+  let currentMap: Fields | undefined = fields;
   let value: Value | undefined;
   for (const segment of path) {
-    value = at?.[segment];
+    value = currentMap?.[segment];
     if (value === undefined) return undefined;
-    at = value.valueType === 'mapValue' ? value.mapValue.fields : undefined;
+    currentMap = value.valueType === 'mapValue' ? value.mapValue.fields : undefined;
   }
   return value;
 }
@@ -71,8 +71,8 @@ export function setField(fields: Fields, path: FieldPath, value: Value | undefin
   if (rest.length === 0) return withField(fields, first, value);
   const inner = current?.valueType === 'mapValue' ? current.mapValue.fields : undefined;
   if (inner === undefined && value === undefined) return fields;
-  const changed = setField(inner ?? fieldsOf([]), rest, value);
-  return withField(fields, first, { valueType: 'mapValue', mapValue: { fields: changed } });
+  const updatedFields = setField(inner ?? fieldsOf([]), rest, value);
+  return withField(fields, first, { valueType: 'mapValue', mapValue: { fields: updatedFields } });
 }
 
 /** Returns only the fields in the mask. */

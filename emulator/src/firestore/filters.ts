@@ -5,7 +5,7 @@
 import { invalidArgument } from '../edge/status.ts';
 import { type Doc, fieldOf } from './doc.ts';
 import { type FieldPath, formatFieldPath, isName, parseFieldPath } from './field-path.ts';
-import { parseOperator, parseUnaryOperator, type Test } from './operators.ts';
+import { parseOperator, parseUnaryOperator, type FieldPredicate } from './operators.ts';
 import { checkValue, type Value, type WireValue } from './values.ts';
 
 type WireField = Readonly<{ fieldPath: string }> | null;
@@ -53,14 +53,14 @@ export const UNCONSTRAINED: Constraints = { equalities: new Map(), bounds: [] };
  * (https://firebase.google.com/docs/firestore/query-data/queries).
  */
 const MAX_ALTERNATIVES = 30;
-const NEGATIVE: ReadonlySet<string> = new Set(['NOT_EQUAL', 'NOT_IN', 'IS_NOT_NULL', 'IS_NOT_NAN']);
-const ON_ELEMENTS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
+const NEGATING_OPERATORS: ReadonlySet<string> = new Set(['NOT_EQUAL', 'NOT_IN', 'IS_NOT_NULL', 'IS_NOT_NAN']);
+const ARRAY_OPERATORS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
 /**
  * The maximum number of array-contains filters per disjunction
  * (https://firebase.google.com/docs/firestore/query-data/queries).
  */
 const MAX_ARRAY_FILTERS = 1;
-const DISJUNCTIVE: ReadonlySet<string> = new Set(['OR', 'IN', 'ARRAY_CONTAINS_ANY']);
+const DISJUNCTIVE_OPERATORS: ReadonlySet<string> = new Set(['OR', 'IN', 'ARRAY_CONTAINS_ANY']);
 
 /** Throws INVALID_ARGUMENT for an unknown or invalid filter. */
 export function parseFilter(wire: WireFilter): Filter {
@@ -72,18 +72,18 @@ export function parseFilter(wire: WireFilter): Filter {
   }
   if (filter.arrayFilters > MAX_ARRAY_FILTERS) {
     throw invalidArgument(
-      `a query may have one of ${[...ON_ELEMENTS].join(', ')} in each disjunction; this one has ${filter.arrayFilters}`,
+      `a query may have one of ${[...ARRAY_OPERATORS].join(', ')} in each disjunction; this one has ${filter.arrayFilters}`,
     );
   }
-  const negative = filter.operators.filter((op) => NEGATIVE.has(op));
-  if (negative.length > 1) {
+  const negations = filter.operators.filter((op) => NEGATING_OPERATORS.has(op));
+  if (negations.length > 1) {
     throw invalidArgument(
-      `a query may have one of ${[...NEGATIVE].join(', ')}; this one has ${negative.join(', ')}`,
+      `a query may have one of ${[...NEGATING_OPERATORS].join(', ')}; this one has ${negations.join(', ')}`,
     );
   }
-  const disjunctive = filter.operators.find((op) => DISJUNCTIVE.has(op));
-  if (negative[0] === 'NOT_IN' && disjunctive !== undefined) {
-    throw invalidArgument(`NOT_IN may not be combined with ${disjunctive}`);
+  const disjunctiveOperator = filter.operators.find((op) => DISJUNCTIVE_OPERATORS.has(op));
+  if (negations[0] === 'NOT_IN' && disjunctiveOperator !== undefined) {
+    throw invalidArgument(`NOT_IN may not be combined with ${disjunctiveOperator}`);
   }
   return filter;
 }
@@ -111,52 +111,53 @@ function parseField(field: WireField | undefined): FieldPath {
 }
 
 function checkOperand(wire: WireValue, op: string | number, path: FieldPath): Value {
-  const where = `the filter on ${formatFieldPath(path)}`;
-  const value = checkOperandShape(wire, where);
+  const errorContext = `the filter on ${formatFieldPath(path)}`;
+  const value = checkOperandShape(wire, errorContext);
   if (!isName(path)) return value;
   const isList = op === 'IN' || op === 'NOT_IN';
   const names = isList && value.valueType === 'arrayValue' ? value.arrayValue.values : [value];
   if (names.some((name) => name.valueType !== 'referenceValue')) {
-    throw invalidArgument(`${where}: __name__ compares with references to documents only`);
+    throw invalidArgument(`${errorContext}: __name__ compares with references to documents only`);
   }
   return value;
 }
 
 /** A list operand may contain arrays, although a stored array may not. */
-function checkOperandShape(wire: WireValue, where: string): Value {
-  if (wire?.valueType !== 'arrayValue' || !('arrayValue' in wire)) return checkValue(wire, where);
-  const values = wire.arrayValue.values.map((value, i) => checkValue(value, `${where}[${i}]`));
+function checkOperandShape(wire: WireValue, errorContext: string): Value {
+  if (wire?.valueType !== 'arrayValue' || !('arrayValue' in wire)) return checkValue(wire, errorContext);
+  const values = wire.arrayValue.values.map((value, i) => checkValue(value, `${errorContext}[${i}]`));
   return { valueType: 'arrayValue', arrayValue: { values } };
 }
 
-function fieldFilter(path: FieldPath, test: Test, operand: Value | undefined): Filter {
+function fieldFilter(path: FieldPath, test: FieldPredicate, operand: Value | undefined): Filter {
   const { operator } = test;
-  const isList = DISJUNCTIVE.has(operator) && operand?.valueType === 'arrayValue';
-  const common = isList || operand === undefined ? UNCONSTRAINED : constraintsOf(path, operator, operand);
+  const isList = DISJUNCTIVE_OPERATORS.has(operator) && operand?.valueType === 'arrayValue';
+  const constraints =
+    isList || operand === undefined ? UNCONSTRAINED : constraintsOf(path, operator, operand);
   return {
     matches(doc) {
       const value = fieldOf(doc, path);
       return value !== undefined && test.holds(value);
     },
-    ...common,
+    ...constraints,
     branches: () =>
-      isList ? operand.arrayValue.values.map((value) => constraintsOf(path, operator, value)) : [common],
-    isRange: sideOf(operator) !== undefined,
+      isList ? operand.arrayValue.values.map((value) => constraintsOf(path, operator, value)) : [constraints],
+    isRange: boundSideOf(operator) !== undefined,
     inequalities: test.isInequality ? [path] : [],
     alternatives: test.alternatives,
-    arrayFilters: ON_ELEMENTS.has(test.operator) ? 1 : 0,
+    arrayFilters: ARRAY_OPERATORS.has(test.operator) ? 1 : 0,
     operators: [test.operator],
   };
 }
 
-const sideOf = (operator: string): 1 | -1 | undefined =>
+const boundSideOf = (operator: string): 1 | -1 | undefined =>
   operator.startsWith('LESS') ? 1 : operator.startsWith('GREATER') ? -1 : undefined;
 
 /** `value` is the operand, or one of a list of alternatives. */
 function constraintsOf(field: FieldPath, operator: string, value: Value): Constraints {
-  if (ON_ELEMENTS.has(operator)) return { ...UNCONSTRAINED, element: { path: field, value } };
+  if (ARRAY_OPERATORS.has(operator)) return { ...UNCONSTRAINED, element: { path: field, value } };
   const path = formatFieldPath(field);
-  const side = sideOf(operator);
+  const side = boundSideOf(operator);
   if (side !== undefined) return { ...UNCONSTRAINED, bounds: [{ path, value, side }] };
   if (operator !== 'EQUAL' && operator !== 'IN') return UNCONSTRAINED;
   // Equality on the name also becomes a pair of bounds, because the name is an index's last field and is searched only
@@ -165,7 +166,7 @@ function constraintsOf(field: FieldPath, operator: string, value: Value): Constr
   return { equalities: new Map([[path, value]]), bounds };
 }
 
-const allOf = (parts: readonly Constraints[]): Constraints => ({
+const mergeConstraints = (parts: readonly Constraints[]): Constraints => ({
   equalities: new Map(parts.flatMap((part) => [...part.equalities])),
   bounds: parts.flatMap((part) => part.bounds),
   element: parts.find((part) => part.element)?.element,
@@ -181,11 +182,11 @@ function parseComposite(op: string | number, filters: readonly Filter[]): Filter
     return {
       ...common,
       matches: (doc) => filters.every((filter) => filter.matches(doc)),
-      ...allOf(filters),
+      ...mergeConstraints(filters),
       branches: () =>
         filters
           .map((filter) => filter.branches())
-          .reduce((left, right) => left.flatMap((a) => right.map((b) => allOf([a, b])))),
+          .reduce((left, right) => left.flatMap((a) => right.map((b) => mergeConstraints([a, b])))),
       isRange: filters.every((filter) => filter.isRange),
       alternatives: filters.reduce((product, filter) => product * filter.alternatives, 1),
       arrayFilters: filters.reduce((sum, filter) => sum + filter.arrayFilters, 0),

@@ -4,7 +4,7 @@ import { status } from '@grpc/grpc-js';
 import { cpuMillisecondsDuring } from '../spent.ts';
 import type { Change, Doc } from './doc.ts';
 import { documents } from './documents.ts';
-import { type History, history } from './history.ts';
+import { type History, createHistory } from './history.ts';
 import { parseDocument, pathOf } from './names.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
@@ -48,7 +48,7 @@ function store(past: History) {
 
 describe('history', () => {
   test('a read at a past time reflects the creates, updates and deletes up to that time', () => {
-    const { commit, at } = store(history());
+    const { commit, at } = store(createHistory());
     commit(START + 10, 'c/a', int(1));
     commit(START + 20, 'c/a', int(2));
     commit(START + 20, 'c/b', int(5));
@@ -60,7 +60,7 @@ describe('history', () => {
   });
 
   test('a read time in the future or more than an hour ago is rejected', () => {
-    const past = history();
+    const past = createHistory();
     const { commit, at } = store(past);
     commit(START, 'c/a', int(1));
     assert.equal(at(START, START + HOUR), 'c/a 1');
@@ -72,7 +72,7 @@ describe('history', () => {
   });
 
   test('a snapshot at a past time is not affected by later commits', () => {
-    const past = history();
+    const past = createHistory();
     const { commit, kept } = store(past);
     commit(START, 'c/a', int(1));
     commit(START + 10, 'c/a', int(2));
@@ -88,7 +88,7 @@ describe('history', () => {
   });
 
   test('a read time before the retained history is rejected with UNIMPLEMENTED', () => {
-    const past = history();
+    const past = createHistory();
     const { commit, at } = store(past);
     commit(START, 'c/a', int(1));
     past.forget(START + 5);
@@ -102,7 +102,7 @@ describe('history', () => {
   });
 
   test('recording 60,000 changes prunes the oldest within 5 s of CPU time', async () => {
-    const past = history();
+    const past = createHistory();
     const { commit, at } = store(past);
     const took = await cpuMillisecondsDuring(() => {
       for (let i = 1; i <= 60_000; i++) commit(START + i, `c/${i % 100}`, int(i));

@@ -22,7 +22,7 @@ export type History = Readonly<{
   forget(time: Microseconds): void;
 }>;
 
-const KEPT_MICROSECONDS = 3_600_000_000;
+const RETENTION_MICROSECONDS = 3_600_000_000;
 /** This server's limit on the total size of old versions, measured by Firestore's document size rules. */
 const MAX_BYTES = 32 * 1024 * 1024;
 const MAX_CHANGES = 10_000;
@@ -32,27 +32,27 @@ type Version = Readonly<{ change: Change; time: Microseconds; bytes: number }>;
 const bytesOf = (doc: Doc | undefined): number =>
   doc === undefined ? 0 : documentSize(doc.name, doc.fields);
 
-export function history(): History {
-  /** Ordered oldest first. Entries before the index `first` have been dropped. */
+export function createHistory(): History {
+  /** Ordered oldest first. Entries before the index `firstIndex` have been dropped. */
   let versions: Version[] = [];
-  let first = 0;
+  let firstIndex = 0;
   let bytes = 0;
   /** All changes later than this are kept. */
-  let known: Microseconds = 0;
+  let completeSince: Microseconds = 0;
 
   function drop(version: Version): void {
-    first += 1;
+    firstIndex += 1;
     bytes -= version.bytes;
-    known = version.time;
-    if (first * 2 < versions.length) return;
-    versions = versions.slice(first);
-    first = 0;
+    completeSince = version.time;
+    if (firstIndex * 2 < versions.length) return;
+    versions = versions.slice(firstIndex);
+    firstIndex = 0;
   }
 
   function prune(now: Microseconds): void {
-    for (let oldest = versions[first]; oldest !== undefined; oldest = versions[first]) {
-      const isTooMuch = bytes > MAX_BYTES || versions.length - first > MAX_CHANGES;
-      if (oldest.time >= now - KEPT_MICROSECONDS && !isTooMuch) return;
+    for (let oldest = versions[firstIndex]; oldest !== undefined; oldest = versions[firstIndex]) {
+      const isOverLimit = bytes > MAX_BYTES || versions.length - firstIndex > MAX_CHANGES;
+      if (oldest.time >= now - RETENTION_MICROSECONDS && !isOverLimit) return;
       drop(oldest);
     }
   }
@@ -68,14 +68,14 @@ export function history(): History {
     },
     since(time, now) {
       if (time > now) throw invalidArgument('read_time is in the future');
-      if (time < now - KEPT_MICROSECONDS) {
+      if (time < now - RETENTION_MICROSECONDS) {
         throw new StatusError(status.FAILED_PRECONDITION, 'The requested snapshot version is too old.');
       }
-      if (time < known) {
+      if (time < completeSince) {
         throw unimplemented('this server keeps no history as far back as the read_time');
       }
       const changes = new Map<string, Change>();
-      for (let i = versions.length - 1; i >= first; i--) {
+      for (let i = versions.length - 1; i >= firstIndex; i--) {
         const version = versions[i];
         if (version === undefined || version.time <= time) break;
         // The loop runs backwards, so each document's earliest change is the one that remains.
@@ -85,9 +85,9 @@ export function history(): History {
     },
     forget(time) {
       versions = [];
-      first = 0;
+      firstIndex = 0;
       bytes = 0;
-      known = Math.max(known, time);
+      completeSince = Math.max(completeSince, time);
     },
   };
 }

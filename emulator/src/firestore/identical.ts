@@ -4,13 +4,13 @@
  */
 import type { Fields, Value } from './values.ts';
 
-export function identicalFields(a: Fields, b: Fields): boolean {
+export function areFieldsIdentical(a: Fields, b: Fields): boolean {
   if (a === b) return true;
   const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((name) => identical(a[name], b[name]));
+  return names.length === Object.keys(b).length && names.every((name) => isIdentical(a[name], b[name]));
 }
 
-function identical(a: Value | undefined, b: Value | undefined): boolean {
+function isIdentical(a: Value | undefined, b: Value | undefined): boolean {
   if (a === b) return true;
   if (a === undefined || b === undefined) return false;
   switch (a.valueType) {
@@ -41,9 +41,9 @@ function identical(a: Value | undefined, b: Value | undefined): boolean {
     case 'arrayValue': {
       if (b.valueType !== a.valueType) return false;
       const [x, y] = [a.arrayValue.values, b.arrayValue.values];
-      return x.length === y.length && x.every((value, i) => identical(value, y[i]));
+      return x.length === y.length && x.every((value, i) => isIdentical(value, y[i]));
     }
     case 'mapValue':
-      return b.valueType === a.valueType && identicalFields(a.mapValue.fields, b.mapValue.fields);
+      return b.valueType === a.valueType && areFieldsIdentical(a.mapValue.fields, b.mapValue.fields);
   }
 }

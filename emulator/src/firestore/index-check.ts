@@ -43,40 +43,40 @@ const MAX_LOGGED = 1_000;
 /** Throws a one-line error for an unknown mode. */
 export function indexChecks(
   mode: IndexOptions['mode'] = 'warn',
-  defined: IndexDefinitions,
+  definitions: IndexDefinitions,
   log: (line: string) => void,
 ): IndexChecks {
   if (!['warn', 'enforce', 'off'].includes(mode)) {
     throw new Error(`indexes.mode is ${JSON.stringify(mode)}. Expected: warn, enforce, off.`);
   }
-  const logged = new Set<string>();
-  const warnOf = (definition: string): void => {
-    if (logged.has(definition) || logged.size >= MAX_LOGGED) return;
-    logged.add(definition);
+  const loggedDefinitions = new Set<string>();
+  const warnOnce = (definition: string): void => {
+    if (loggedDefinitions.has(definition) || loggedDefinitions.size >= MAX_LOGGED) return;
+    loggedDefinitions.add(definition);
     log(
       `firestore: a query needs an index that is not defined; add to firestore.indexes.json: ${definition}`,
     );
   };
   return (database) =>
     (query, where, aggregated = []) => {
-      if (mode === 'off') return () => indexPlans(defined, query, where, aggregated);
-      const plans = indexPlans(defined, query, where, aggregated);
+      if (mode === 'off') return () => indexPlans(definitions, query, where, aggregated);
+      const plans = indexPlans(definitions, query, where, aggregated);
       for (const { missing, vector } of plans) {
         if (missing === undefined) continue;
         const definition = JSON.stringify(missing);
         if (mode === 'enforce') {
           throw vector === undefined
-            ? requiresIndex(database, definition)
-            : requiresVectorIndex(database, query, vector);
+            ? missingIndexError(database, definition)
+            : missingVectorIndexError(database, query, vector);
         }
-        warnOf(definition);
+        warnOnce(definition);
       }
       return () => plans;
     };
 }
 
 /** Like the real service's error, this includes the gcloud command that creates the index. */
-function requiresVectorIndex(
+function missingVectorIndexError(
   name: string,
   { scope }: Query,
   { fields, path, dimension }: VectorIndex,
@@ -106,11 +106,11 @@ function requiresVectorIndex(
  * The real service links to the console with the index filled in. This error links to the index page and includes the
  * definition as text.
  */
-function requiresIndex(name: string, definition: string): StatusError {
+function missingIndexError(name: string, definition: string): StatusError {
   const [, project, , database] = name.split('/');
-  const within = database === '(default)' ? '' : `/databases/${database}`;
+  const databasePath = database === '(default)' ? '' : `/databases/${database}`;
   return new StatusError(
     status.FAILED_PRECONDITION,
-    `The query requires an index. You can create it here: https://console.firebase.google.com/project/${project}/firestore${within}/indexes or add to firestore.indexes.json: ${definition}`,
+    `The query requires an index. You can create it here: https://console.firebase.google.com/project/${project}/firestore${databasePath}/indexes or add to firestore.indexes.json: ${definition}`,
   );
 }

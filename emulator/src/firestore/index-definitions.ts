@@ -2,7 +2,7 @@
  * Validates and normalizes the definitions in `firestore.indexes.json`
  * (https://firebase.google.com/docs/reference/firestore/indexes). Each error gives the location of the invalid value.
  */
-import { type FieldPath, formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
+import { type FieldPath, formatFieldPath, isName, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import { MAX_VECTOR_DIMENSIONS } from './values.ts';
 
 export type QueryScope = 'COLLECTION' | 'COLLECTION_GROUP';
@@ -32,10 +32,12 @@ export type IndexDefinitions = Readonly<{
 /**
  * The indexes of a field without an override (https://firebase.google.com/docs/firestore/query-data/index-overview).
  */
-const AUTOMATIC: readonly FieldIndex[] = (['ASCENDING', 'DESCENDING', 'CONTAINS'] as const).map((kind) => ({
-  queryScope: 'COLLECTION',
-  kind,
-}));
+const AUTOMATIC_INDEXES: readonly FieldIndex[] = (['ASCENDING', 'DESCENDING', 'CONTAINS'] as const).map(
+  (kind) => ({
+    queryScope: 'COLLECTION',
+    kind,
+  }),
+);
 
 const SCOPES = ['COLLECTION', 'COLLECTION_GROUP'] as const;
 const ORDERS = ['ASCENDING', 'DESCENDING'] as const;
@@ -44,34 +46,34 @@ const ANY_FIELD = '*';
 const MAX_FIELDS = 100;
 
 /** Throws a one-line error for definitions that the real service would reject. */
-export function parseDefinitions(definitions: unknown, where: string): IndexDefinitions {
-  const file = objectOf(definitions, where, ['indexes', 'fieldOverrides']);
+export function parseDefinitions(definitions: unknown, rootLocation: string): IndexDefinitions {
+  const file = expectObject(definitions, rootLocation, ['indexes', 'fieldOverrides']);
   const composites = new Map<string, Index[]>();
   const vectors = new Map<string, VectorIndex[]>();
-  for (const [i, each] of listOf(file['indexes'], `${where}.indexes`).entries()) {
-    const { key, index } = parseComposite(each, `${where}.indexes[${i}]`);
+  for (const [i, each] of expectArray(file['indexes'], `${rootLocation}.indexes`).entries()) {
+    const { key, index } = parseComposite(each, `${rootLocation}.indexes[${i}]`);
     if ('dimension' in index) vectors.set(key, [...(vectors.get(key) ?? []), index]);
     else composites.set(key, [...(composites.get(key) ?? []), index]);
   }
   const overrides = new Map<string, readonly FieldIndex[]>();
-  const overridden = new Set<string>();
-  for (const [i, each] of listOf(file['fieldOverrides'], `${where}.fieldOverrides`).entries()) {
-    const at = `${where}.fieldOverrides[${i}]`;
-    const { collectionGroup, key, indexes } = parseOverride(each, at);
-    if (overrides.has(key)) throw new Error(`${at} is the second one of its field`);
+  const overriddenGroups = new Set<string>();
+  for (const [i, each] of expectArray(file['fieldOverrides'], `${rootLocation}.fieldOverrides`).entries()) {
+    const location = `${rootLocation}.fieldOverrides[${i}]`;
+    const { collectionGroup, key, indexes } = parseOverride(each, location);
+    if (overrides.has(key)) throw new Error(`${location} is the second one of its field`);
     overrides.set(key, indexes);
-    overridden.add(collectionGroup);
+    overriddenGroups.add(collectionGroup);
   }
   return {
     composites: (collectionGroup, queryScope) => composites.get(`${queryScope} ${collectionGroup}`) ?? [],
     vectors: (collectionGroup, queryScope) => vectors.get(`${queryScope} ${collectionGroup}`) ?? [],
     ofField(collectionGroup, path) {
-      if (!overridden.has(collectionGroup)) return AUTOMATIC;
+      if (!overriddenGroups.has(collectionGroup)) return AUTOMATIC_INDEXES;
       for (let length = path.length; length > 0; length--) {
-        const found = overrides.get(keyOf(collectionGroup, formatFieldPath(path.slice(0, length))));
-        if (found !== undefined) return found;
+        const override = overrides.get(keyOf(collectionGroup, formatFieldPath(path.slice(0, length))));
+        if (override !== undefined) return override;
       }
-      return overrides.get(keyOf(collectionGroup, ANY_FIELD)) ?? AUTOMATIC;
+      return overrides.get(keyOf(collectionGroup, ANY_FIELD)) ?? AUTOMATIC_INDEXES;
     },
   };
 }
@@ -82,8 +84,11 @@ export const impliedNameOrder = (fields: readonly IndexField[]): Order =>
 
 const keyOf = (collectionGroup: string, path: string): string => `${collectionGroup}/${path}`;
 
-function parseComposite(value: unknown, at: string): Readonly<{ key: string; index: Index | VectorIndex }> {
-  const raw = objectOf(value, at, [
+function parseComposite(
+  value: unknown,
+  location: string,
+): Readonly<{ key: string; index: Index | VectorIndex }> {
+  const raw = expectObject(value, location, [
     'collectionGroup',
     'queryScope',
     'fields',
@@ -92,125 +97,135 @@ function parseComposite(value: unknown, at: string): Readonly<{ key: string; ind
     'multikey',
     'unique',
   ]);
-  oneOf(raw['apiScope'] ?? 'ANY_API', ['ANY_API'], `${at}.apiScope`);
-  oneOf(raw['density'] ?? 'SPARSE_ALL', ['SPARSE_ALL'], `${at}.density`);
-  oneOf(raw['multikey'] ?? false, [false], `${at}.multikey`);
-  oneOf(raw['unique'] ?? false, [false], `${at}.unique`);
-  const key = `${oneOf(raw['queryScope'], SCOPES, `${at}.queryScope`)} ${textOf(raw['collectionGroup'], `${at}.collectionGroup`)}`;
-  const fields = listOf(raw['fields'], `${at}.fields`).map((each, i) =>
-    parseField(each, `${at}.fields[${i}]`),
+  expectOneOf(raw['apiScope'] ?? 'ANY_API', ['ANY_API'], `${location}.apiScope`);
+  expectOneOf(raw['density'] ?? 'SPARSE_ALL', ['SPARSE_ALL'], `${location}.density`);
+  expectOneOf(raw['multikey'] ?? false, [false], `${location}.multikey`);
+  expectOneOf(raw['unique'] ?? false, [false], `${location}.unique`);
+  const key = `${expectOneOf(raw['queryScope'], SCOPES, `${location}.queryScope`)} ${expectName(raw['collectionGroup'], `${location}.collectionGroup`)}`;
+  const fields = expectArray(raw['fields'], `${location}.fields`).map((each, i) =>
+    parseField(each, `${location}.fields[${i}]`),
   );
-  if (fields.length === 0) throw new Error(`${at}.fields is empty`);
+  if (fields.length === 0) throw new Error(`${location}.fields is empty`);
   if (fields.length > MAX_FIELDS) {
-    throw new Error(`${at}.fields has ${fields.length} fields. Expected: at most ${MAX_FIELDS}.`);
+    throw new Error(`${location}.fields has ${fields.length} fields. Expected: at most ${MAX_FIELDS}.`);
   }
-  const known = fields.flatMap((field) => ('dimension' in field ? [] : [field]));
-  if (known.filter(({ kind }) => kind === 'CONTAINS').length > 1) {
-    throw new Error(`${at}.fields has two fields with arrayConfig. Expected: at most one.`);
+  const nonVectorFields = fields.flatMap((field) => ('dimension' in field ? [] : [field]));
+  if (nonVectorFields.filter(({ kind }) => kind === 'CONTAINS').length > 1) {
+    throw new Error(`${location}.fields has two fields with arrayConfig. Expected: at most one.`);
   }
-  if (known.length < fields.length) return { key, index: vectorIndex(fields, at) };
-  const named = known.findIndex(({ path }) => path === NAME);
-  if (named === -1) return { key, index: { fields: known, nameOrder: impliedNameOrder(known) } };
-  const [last] = known.slice(named);
-  if (named < known.length - 1 || last === undefined || last.kind === 'CONTAINS') {
-    throw new Error(`${at}.fields[${named}] is __name__, which may only be ordered, and last`);
+  if (nonVectorFields.length < fields.length) return { key, index: vectorIndex(fields, location) };
+  const namePosition = nonVectorFields.findIndex(({ path }) => path === NAME_FIELD);
+  if (namePosition === -1)
+    return { key, index: { fields: nonVectorFields, nameOrder: impliedNameOrder(nonVectorFields) } };
+  const [last] = nonVectorFields.slice(namePosition);
+  if (namePosition < nonVectorFields.length - 1 || last === undefined || last.kind === 'CONTAINS') {
+    throw new Error(`${location}.fields[${namePosition}] is __name__, which may only be ordered, and last`);
   }
-  return { key, index: { fields: known.slice(0, -1), nameOrder: last.kind } };
+  return { key, index: { fields: nonVectorFields.slice(0, -1), nameOrder: last.kind } };
 }
 
 /** Drops `__name__`, because the real service inserts it before the vector field if it is omitted. */
-function vectorIndex(fields: readonly (IndexField | VectorField)[], at: string): VectorIndex {
+function vectorIndex(fields: readonly (IndexField | VectorField)[], location: string): VectorIndex {
   const last = fields.at(-1);
-  const others = fields.slice(0, -1).flatMap((field) => ('dimension' in field ? [] : [field]));
-  if (last === undefined || !('dimension' in last) || others.length < fields.length - 1) {
-    throw new Error(`${at}.fields has a vectorConfig that is not in its last field`);
+  const filterFields = fields.slice(0, -1).flatMap((field) => ('dimension' in field ? [] : [field]));
+  if (last === undefined || !('dimension' in last) || filterFields.length < fields.length - 1) {
+    throw new Error(`${location}.fields has a vectorConfig that is not in its last field`);
   }
-  return { fields: others.filter(({ path }) => path !== NAME), ...last };
+  return { fields: filterFields.filter(({ path }) => path !== NAME_FIELD), ...last };
 }
 
 type VectorField = Readonly<{ path: string; dimension: number }>;
 
-function parseField(value: unknown, at: string): IndexField | VectorField {
-  const raw = objectOf(value, at, ['fieldPath', 'order', 'mode', 'arrayConfig', 'vectorConfig']);
-  const path = formatFieldPath(pathOf(raw['fieldPath'], `${at}.fieldPath`));
-  const set = Object.keys(raw).filter((name) => name !== 'fieldPath');
-  if (set.length !== 1) throw new Error(`${at} must have one of order, arrayConfig, vectorConfig`);
-  if (raw['vectorConfig'] === undefined) return { path, kind: kindOf(raw, at) };
-  const config = objectOf(raw['vectorConfig'], `${at}.vectorConfig`, ['dimension', 'flat']);
+function parseField(value: unknown, location: string): IndexField | VectorField {
+  const raw = expectObject(value, location, ['fieldPath', 'order', 'mode', 'arrayConfig', 'vectorConfig']);
+  const path = formatFieldPath(pathOf(raw['fieldPath'], `${location}.fieldPath`));
+  const configKeys = Object.keys(raw).filter((name) => name !== 'fieldPath');
+  if (configKeys.length !== 1)
+    throw new Error(`${location} must have one of order, arrayConfig, vectorConfig`);
+  if (raw['vectorConfig'] === undefined) return { path, kind: kindOf(raw, location) };
+  const config = expectObject(raw['vectorConfig'], `${location}.vectorConfig`, ['dimension', 'flat']);
   const dimension = Number(config['dimension']);
   if (!Number.isInteger(dimension) || dimension < 1 || dimension > MAX_VECTOR_DIMENSIONS) {
-    const shown = JSON.stringify(config['dimension']) ?? '(not set)';
-    throw new Error(`${at}.vectorConfig.dimension is ${shown}. Expected: 1 to ${MAX_VECTOR_DIMENSIONS}.`);
+    const dimensionText = JSON.stringify(config['dimension']) ?? '(not set)';
+    throw new Error(
+      `${location}.vectorConfig.dimension is ${dimensionText}. Expected: 1 to ${MAX_VECTOR_DIMENSIONS}.`,
+    );
   }
   return { path, dimension };
 }
 
 function parseOverride(
   value: unknown,
-  at: string,
+  location: string,
 ): Readonly<{ collectionGroup: string; key: string; indexes: readonly FieldIndex[] }> {
-  const raw = objectOf(value, at, ['collectionGroup', 'fieldPath', 'indexes', 'ttl']);
-  oneOf(raw['ttl'] ?? false, [true, false], `${at}.ttl`);
+  const raw = expectObject(value, location, ['collectionGroup', 'fieldPath', 'indexes', 'ttl']);
+  expectOneOf(raw['ttl'] ?? false, [true, false], `${location}.ttl`);
   const path = raw['fieldPath'];
-  const name = path === ANY_FIELD ? ANY_FIELD : formatFieldPath(pathOf(path, `${at}.fieldPath`));
-  const collectionGroup = textOf(raw['collectionGroup'], `${at}.collectionGroup`);
+  const name = path === ANY_FIELD ? ANY_FIELD : formatFieldPath(pathOf(path, `${location}.fieldPath`));
+  const collectionGroup = expectName(raw['collectionGroup'], `${location}.collectionGroup`);
   const key = keyOf(collectionGroup, name);
   // A TTL policy without `indexes` keeps the automatic indexes.
   if (raw['indexes'] === undefined && raw['ttl'] !== undefined)
-    return { collectionGroup, key, indexes: AUTOMATIC };
-  const indexes = listOf(raw['indexes'], `${at}.indexes`).map((each, i): FieldIndex => {
-    const place = `${at}.indexes[${i}]`;
-    const index = objectOf(each, place, ['order', 'arrayConfig', 'queryScope']);
+    return { collectionGroup, key, indexes: AUTOMATIC_INDEXES };
+  const indexes = expectArray(raw['indexes'], `${location}.indexes`).map((each, i): FieldIndex => {
+    const indexLocation = `${location}.indexes[${i}]`;
+    const index = expectObject(each, indexLocation, ['order', 'arrayConfig', 'queryScope']);
     return {
-      queryScope: oneOf(index['queryScope'] ?? 'COLLECTION', SCOPES, `${place}.queryScope`),
-      kind: kindOf(index, place),
+      queryScope: expectOneOf(index['queryScope'] ?? 'COLLECTION', SCOPES, `${indexLocation}.queryScope`),
+      kind: kindOf(index, indexLocation),
     };
   });
   const unique = new Map(indexes.map((index) => [`${index.queryScope} ${index.kind}`, index]));
   return { collectionGroup, key, indexes: [...unique.values()] };
 }
 
-function kindOf(raw: Readonly<Record<string, unknown>>, at: string): IndexKind {
+function kindOf(raw: Readonly<Record<string, unknown>>, location: string): IndexKind {
   if (raw['arrayConfig'] !== undefined)
-    return oneOf(raw['arrayConfig'], ['CONTAINS'] as const, `${at}.arrayConfig`);
-  if (raw['mode'] !== undefined) return oneOf(raw['mode'], ORDERS, `${at}.mode`);
-  return oneOf(raw['order'], ORDERS, `${at}.order`);
+    return expectOneOf(raw['arrayConfig'], ['CONTAINS'] as const, `${location}.arrayConfig`);
+  if (raw['mode'] !== undefined) return expectOneOf(raw['mode'], ORDERS, `${location}.mode`);
+  return expectOneOf(raw['order'], ORDERS, `${location}.order`);
 }
 
-function objectOf(value: unknown, at: string, names: readonly string[]): Readonly<Record<string, unknown>> {
+function expectObject(
+  value: unknown,
+  location: string,
+  names: readonly string[],
+): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new Error(`${at} is not an object`);
-  const unknown = Object.keys(value).find((name) => !names.includes(name));
-  if (unknown !== undefined)
-    throw new Error(`${at}.${unknown} is an unknown field. Expected: ${names.join(', ')}.`);
+    throw new Error(`${location} is not an object`);
+  const unknownKey = Object.keys(value).find((name) => !names.includes(name));
+  if (unknownKey !== undefined)
+    throw new Error(`${location}.${unknownKey} is an unknown field. Expected: ${names.join(', ')}.`);
   return value as Readonly<Record<string, unknown>>;
 }
 
-function listOf(value: unknown, at: string): readonly unknown[] {
+function expectArray(value: unknown, location: string): readonly unknown[] {
   if (value === undefined) return [];
-  if (!Array.isArray(value)) throw new Error(`${at} is not a list`);
+  if (!Array.isArray(value)) throw new Error(`${location} is not a list`);
   return value;
 }
 
-function textOf(value: unknown, at: string): string {
-  if (typeof value !== 'string' || value === '') throw new Error(`${at} is not a name`);
+function expectName(value: unknown, location: string): string {
+  if (typeof value !== 'string' || value === '') throw new Error(`${location} is not a name`);
   return value;
 }
 
-function pathOf(value: unknown, at: string): FieldPath {
-  const text = textOf(value, at);
+function pathOf(value: unknown, location: string): FieldPath {
+  const text = expectName(value, location);
   try {
     const path = parseFieldPath(text);
-    if (!isName(path) || text === NAME) return path;
+    if (!isName(path) || text === NAME_FIELD) return path;
   } catch {
     // The error below also covers a path that does not parse.
   }
-  throw new Error(`${at} is "${text}", which is not a field path`);
+  throw new Error(`${location} is "${text}", which is not a field path`);
 }
 
-function oneOf<T>(value: unknown, accepted: readonly T[], at: string): T {
-  const found = accepted.find((each) => each === value);
-  if (found === undefined)
-    throw new Error(`${at} is ${JSON.stringify(value) ?? '(not set)'}. Expected: ${accepted.join(', ')}.`);
-  return found;
+function expectOneOf<T>(value: unknown, allowedValues: readonly T[], location: string): T {
+  const match = allowedValues.find((each) => each === value);
+  if (match === undefined)
+    throw new Error(
+      `${location} is ${JSON.stringify(value) ?? '(not set)'}. Expected: ${allowedValues.join(', ')}.`,
+    );
+  return match;
 }

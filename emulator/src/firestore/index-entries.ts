@@ -29,8 +29,8 @@ const MAX_INDEXED_BYTES = 1_500;
  * The maximum single-field entries across both scopes: ascending and descending per field, and array-contains per
  * element.
  */
-const ORDERED = 4;
-const PER_ELEMENT = 2;
+const MAX_ENTRIES_PER_FIELD = 4;
+const MAX_ENTRIES_PER_ELEMENT = 2;
 /** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const MAX_UTF8_BYTES = 3;
 const SCOPES: readonly QueryScope[] = ['COLLECTION', 'COLLECTION_GROUP'];
@@ -45,12 +45,12 @@ export function indexUsageAtMost(
   fields: Fields,
   documentBytes: number,
 ): IndexUsage {
-  const value = Math.min(MAX_INDEXED_BYTES, documentBytes);
-  const { count, longestPath, longestArray } = nodesOf(fields, 0);
+  const maxValueBytes = Math.min(MAX_INDEXED_BYTES, documentBytes);
+  const { count, longestPath, longestArray } = fieldBoundsOf(fields, 0);
   const indexes = SCOPES.flatMap((scope) => definitions.composites(collectionIdOf(name), scope));
-  const values = indexes.reduce((most, index) => Math.max(most, index.fields.length), 1);
+  const maxIndexFields = indexes.reduce((maxFields, index) => Math.max(maxFields, index.fields.length), 1);
   const entries = count + indexes.length * Math.max(1, longestArray);
-  const bytes = 2 * nameSize(pathOf(name)) + 48 + longestPath + values * value;
+  const bytes = 2 * nameSize(pathOf(name)) + 48 + longestPath + maxIndexFields * maxValueBytes;
   return { count: entries, bytes: entries * bytes, largest: { bytes, fields: [] } };
 }
 
@@ -65,10 +65,11 @@ export function indexUsage(
   elementsOf: (values: readonly Value[]) => readonly Value[],
 ): IndexUsage {
   const group = collectionIdOf(name);
-  const own = nameSize(pathOf(name));
+  const nameBytes = nameSize(pathOf(name));
   // A document of a root collection has no parent.
   const parentEnd = name.collection.lastIndexOf('/');
-  const both = own + (parentEnd === -1 ? 0 : nameSize(name.collection.slice(0, parentEnd)));
+  const nameAndParentBytes =
+    nameBytes + (parentEnd === -1 ? 0 : nameSize(name.collection.slice(0, parentEnd)));
   let count = 0;
   let bytes = 0;
   let largest: IndexUsage['largest'] = { bytes: 0, fields: [] };
@@ -78,42 +79,44 @@ export function indexUsage(
     if (size > largest.bytes) largest = { bytes: size, fields: paths };
   };
 
-  const addSingles = (at: Fields, parent: FieldPath, parentBytes: number): void => {
-    for (const [key, value] of Object.entries(at)) {
+  const addSingleFieldEntries = (nestedFields: Fields, parent: FieldPath, parentBytes: number): void => {
+    for (const [key, value] of Object.entries(nestedFields)) {
       const path = [...parent, key];
       // The extra byte is the preceding period or, for the first segment, a string's one byte of overhead.
       const pathBytes = parentBytes + Buffer.byteLength(key) + 1;
-      const named = [path.join('.')];
+      const fieldPaths = [path.join('.')];
       for (const { queryScope, kind } of definitions.ofField(group, path)) {
-        const overhead = (queryScope === 'COLLECTION' ? both + 32 : own + 48) + pathBytes;
-        if (kind !== 'CONTAINS') add(overhead + indexedSize(value), named);
+        const overhead = (queryScope === 'COLLECTION' ? nameAndParentBytes + 32 : nameBytes + 48) + pathBytes;
+        if (kind !== 'CONTAINS') add(overhead + indexedSize(value), fieldPaths);
         else if (value.valueType === 'arrayValue') {
-          for (const each of elementsOf(value.arrayValue.values)) add(overhead + indexedSize(each), named);
+          for (const each of elementsOf(value.arrayValue.values))
+            add(overhead + indexedSize(each), fieldPaths);
         }
       }
-      if (isMap(value)) addSingles(value.mapValue.fields, path, pathBytes);
+      if (isMap(value)) addSingleFieldEntries(value.mapValue.fields, path, pathBytes);
     }
   };
 
   const addComposite = (index: Index, overhead: number): void => {
-    const named = index.fields.map(({ path }) => path);
-    let ordered = overhead;
+    const fieldPaths = index.fields.map(({ path }) => path);
+    let orderedBytes = overhead;
     let elements: readonly Value[] | undefined;
     for (const { path, kind } of index.fields) {
       const value = getField(fields, parseFieldPath(path));
       // A document without one of the fields is not in the index.
       if (value === undefined) return;
-      if (kind !== 'CONTAINS') ordered += indexedSize(value);
+      if (kind !== 'CONTAINS') orderedBytes += indexedSize(value);
       else if (value.valueType === 'arrayValue') elements = value.arrayValue.values;
       else return;
     }
-    if (elements === undefined) add(ordered, named);
-    else for (const each of elementsOf(elements)) add(ordered + indexedSize(each), named);
+    if (elements === undefined) add(orderedBytes, fieldPaths);
+    else for (const each of elementsOf(elements)) add(orderedBytes + indexedSize(each), fieldPaths);
   };
 
-  addSingles(fields, [], 0);
-  for (const index of definitions.composites(group, 'COLLECTION')) addComposite(index, both + 32);
-  for (const index of definitions.composites(group, 'COLLECTION_GROUP')) addComposite(index, own + 32);
+  addSingleFieldEntries(fields, [], 0);
+  for (const index of definitions.composites(group, 'COLLECTION'))
+    addComposite(index, nameAndParentBytes + 32);
+  for (const index of definitions.composites(group, 'COLLECTION_GROUP')) addComposite(index, nameBytes + 32);
   return { count, bytes, largest };
 }
 
@@ -121,8 +124,8 @@ export function indexUsage(
 export function distinctElements(values: readonly Value[]): readonly Value[] {
   const sorted = [...values].sort(compareValues);
   return sorted.filter((value, i) => {
-    const before = sorted[i - 1];
-    return before === undefined || compareValues(before, value) !== 0;
+    const previous = sorted[i - 1];
+    return previous === undefined || compareValues(previous, value) !== 0;
   });
 }
 
@@ -132,10 +135,10 @@ const indexedSize = (value: Value): number => Math.min(MAX_INDEXED_BYTES, valueS
 const isMap = (value: Value): value is Extract<Value, { valueType: 'mapValue' }> =>
   value.valueType === 'mapValue' && vectorOf(value) === undefined;
 
-type Nodes = Readonly<{ count: number; longestPath: number; longestArray: number }>;
+type FieldBounds = Readonly<{ count: number; longestPath: number; longestArray: number }>;
 
 /** Returns upper bounds for the single-field entry count, the path size in bytes and the array length. */
-function nodesOf(fields: Fields, parentBytes: number): Nodes {
+function fieldBoundsOf(fields: Fields, parentBytes: number): FieldBounds {
   let count = 0;
   let longestPath = 0;
   let longestArray = 0;
@@ -143,14 +146,14 @@ function nodesOf(fields: Fields, parentBytes: number): Nodes {
     const value = fields[key];
     if (value === undefined) continue;
     const pathBytes = parentBytes + MAX_UTF8_BYTES * key.length + 1;
-    count += ORDERED;
+    count += MAX_ENTRIES_PER_FIELD;
     longestPath = Math.max(longestPath, pathBytes);
     if (value.valueType === 'arrayValue') {
       const { length } = value.arrayValue.values;
-      count += PER_ELEMENT * length;
+      count += MAX_ENTRIES_PER_ELEMENT * length;
       longestArray = Math.max(longestArray, length);
     } else if (value.valueType === 'mapValue') {
-      const inner = nodesOf(value.mapValue.fields, pathBytes);
+      const inner = fieldBoundsOf(value.mapValue.fields, pathBytes);
       count += inner.count;
       longestPath = Math.max(longestPath, inner.longestPath);
       longestArray = Math.max(longestArray, inner.longestArray);

@@ -23,12 +23,12 @@ const MAX_ENTRIES = 40_000;
 /** The maximum size of one index entry, 7.5 KiB. */
 const MAX_ENTRY_BYTES = 7_680;
 /** The maximum total size of a document's index entries, 8 MiB. */
-const MAX_SUM_BYTES = 8 * 1024 * 1024;
+const MAX_TOTAL_BYTES = 8 * 1024 * 1024;
 /**
  * The maximum length of the field list in an error message. An index can have more field names than fit in a gRPC
  * trailer.
  */
-const MAX_NAMED = 200;
+const MAX_FIELD_LIST_LENGTH = 200;
 
 /**
  * A document up to this size cannot exceed the limits if it has only single-field indexes.
@@ -38,7 +38,7 @@ const MAX_NAMED = 200;
  * its parent's name, a path with a value, and 48 extra bytes. Each of the first three is no larger than the document,
  * and 3 × 900 × (3 × 900 + 48) is less than 8 MiB.
  */
-const SMALL_BYTES = 900;
+const SMALL_DOCUMENT_BYTES = 900;
 
 /**
  * Enforces the documented limits. A third-party recording of the service (https://github.com/t-k/fireemu) differs in
@@ -47,17 +47,17 @@ const SMALL_BYTES = 900;
  */
 export function indexEntryCheck(definitions: IndexDefinitions): IndexEntryCheck {
   return (name, fields, documentBytes) => {
-    if (documentBytes <= SMALL_BYTES && !hasComposites(definitions, name)) return;
-    if (isWithin(indexUsageAtMost(definitions, name, fields, documentBytes))) return;
+    if (documentBytes <= SMALL_DOCUMENT_BYTES && !hasComposites(definitions, name)) return;
+    if (isWithinLimits(indexUsageAtMost(definitions, name, fields, documentBytes))) return;
     // Removing duplicate array elements is slow and rarely needed, so first check with the duplicates included.
-    if (isWithin(indexUsage(definitions, name, fields, (elements) => elements))) return;
+    if (isWithinLimits(indexUsage(definitions, name, fields, (elements) => elements))) return;
     const usage = indexUsage(definitions, name, fields, distinctElements);
-    if (!isWithin(usage)) throw refusal(usage, `/${pathOf(name)}`);
+    if (!isWithinLimits(usage)) throw limitError(usage, `/${pathOf(name)}`);
   };
 }
 
-const isWithin = ({ count, bytes, largest }: IndexUsage): boolean =>
-  count <= MAX_ENTRIES && bytes <= MAX_SUM_BYTES && largest.bytes <= MAX_ENTRY_BYTES;
+const isWithinLimits = ({ count, bytes, largest }: IndexUsage): boolean =>
+  count <= MAX_ENTRIES && bytes <= MAX_TOTAL_BYTES && largest.bytes <= MAX_ENTRY_BYTES;
 
 /**
  * Builds the error with the service's observed wording, which is not documented. The text in parentheses is added by
@@ -69,16 +69,17 @@ const isWithin = ({ count, bytes, largest }: IndexUsage): boolean =>
  * of one commit are too large (https://github.com/firebase/firebase-tools/issues/1036). Its message for a single
  * document whose entries are too large in total is unknown.
  */
-function refusal({ count, bytes, largest }: IndexUsage, path: string): StatusError {
+function limitError({ count, bytes, largest }: IndexUsage, path: string): StatusError {
   if (count > MAX_ENTRIES) return invalidArgument(`too many index entries for entity ${path}`);
   if (largest.bytes > MAX_ENTRY_BYTES) {
-    const named = largest.fields.join(', ');
-    const fields = named.length > MAX_NAMED ? `${named.slice(0, MAX_NAMED)}…` : named;
+    const fieldList = largest.fields.join(', ');
+    const fields =
+      fieldList.length > MAX_FIELD_LIST_LENGTH ? `${fieldList.slice(0, MAX_FIELD_LIST_LENGTH)}…` : fieldList;
     return invalidArgument(
       `Index entry is too large. (${fields} of ${path}: ${largest.bytes} bytes, at most ${MAX_ENTRY_BYTES})`,
     );
   }
   return invalidArgument(
-    `Transaction too big. Decrease transaction size. (the index entries of ${path}: ${bytes} bytes, at most ${MAX_SUM_BYTES})`,
+    `Transaction too big. Decrease transaction size. (the index entries of ${path}: ${bytes} bytes, at most ${MAX_TOTAL_BYTES})`,
   );
 }

@@ -6,7 +6,7 @@
  * `array-contains`), followed by all order and range fields in the query's order and directions. If no index serves the
  * query, the plan describes the missing index.
  */
-import { type FieldPath, formatFieldPath, NAME, parseFieldPath } from './field-path.ts';
+import { type FieldPath, formatFieldPath, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import type { WireFilter } from './filters.ts';
 import {
   type FieldIndex,
@@ -49,16 +49,23 @@ export function indexPlans(
   const queryScope: QueryScope = allDescendants ? 'COLLECTION_GROUP' : 'COLLECTION';
   if (query.nearest !== undefined) return vectorPlans(definitions, query, query.nearest, where);
   return shapesOf(query, where, aggregated).map((shape) => {
-    const own = fieldsOf(shape).map(
+    const fieldIndexes = fieldsOf(shape).map(
       (path) => [path, definitions.ofField(collectionId, parseFieldPath(path))] as const,
     );
-    const singles = own.flatMap(([path, indexes]) =>
+    const singleFieldIndexes = fieldIndexes.flatMap(([path, indexes]) =>
       indexes.filter((each) => each.queryScope === queryScope).map(({ kind }) => indexOf([{ path, kind }])),
     );
-    const serving = serve(shape, [...definitions.composites(collectionId, queryScope), ...singles]);
-    if (serving !== undefined) return { queryScope, indexes: serving, missing: undefined };
-    const needed = indexFor(shape);
-    return { queryScope, indexes: [needed], missing: missing(needed, shape, collectionId, queryScope, own) };
+    const servingIndexes = findServingIndexes(shape, [
+      ...definitions.composites(collectionId, queryScope),
+      ...singleFieldIndexes,
+    ]);
+    if (servingIndexes !== undefined) return { queryScope, indexes: servingIndexes, missing: undefined };
+    const requiredIndex = indexFor(shape);
+    return {
+      queryScope,
+      indexes: [requiredIndex],
+      missing: missing(requiredIndex, shape, collectionId, queryScope, fieldIndexes),
+    };
   });
 }
 
@@ -74,26 +81,29 @@ function vectorPlans(
 ): readonly IndexPlan[] {
   const { collectionId: collectionGroup, allDescendants } = query.scope;
   const queryScope: QueryScope = allDescendants ? 'COLLECTION_GROUP' : 'COLLECTION';
-  const wanted = { path: formatFieldPath(path), dimension: vector.length };
+  const vectorField = { path: formatFieldPath(path), dimension: vector.length };
   return shapesOf(query, where, []).map((shape) => {
-    const own = new Set(fieldsOf(shape).filter((each) => each !== NAME));
+    const filterFields = new Set(fieldsOf(shape).filter((each) => each !== NAME_FIELD));
     const found = definitions
       .vectors(collectionGroup, queryScope)
       .find(
         (each) =>
-          each.path === wanted.path &&
-          each.dimension === wanted.dimension &&
-          each.fields.length === own.size &&
-          each.fields.every((field) => own.has(field.path)),
+          each.path === vectorField.path &&
+          each.dimension === vectorField.dimension &&
+          each.fields.length === filterFields.size &&
+          each.fields.every((field) => filterFields.has(field.path)),
       );
     if (found !== undefined) return { queryScope, indexes: [], vector: found, missing: undefined };
-    const fields = indexFor(shape).fields.filter((field) => field.path !== NAME);
-    const form = [
-      ...fields.map((field) => ({ fieldPath: field.path, ...formOf(field.kind) })),
-      { fieldPath: wanted.path, vectorConfig: { dimension: wanted.dimension, flat: {} } },
+    const fields = indexFor(shape).fields.filter((field) => field.path !== NAME_FIELD);
+    const fieldDefinitions = [
+      ...fields.map((field) => ({ fieldPath: field.path, ...toFieldConfig(field.kind) })),
+      { fieldPath: vectorField.path, vectorConfig: { dimension: vectorField.dimension, flat: {} } },
     ];
-    const missing = { indexes: [{ collectionGroup, queryScope, fields: form }], fieldOverrides: [] };
-    return { queryScope, indexes: [], vector: { fields, ...wanted }, missing };
+    const missing = {
+      indexes: [{ collectionGroup, queryScope, fields: fieldDefinitions }],
+      fieldOverrides: [],
+    };
+    return { queryScope, indexes: [], vector: { fields, ...vectorField }, missing };
   });
 }
 
@@ -102,27 +112,27 @@ const indexOf = (fields: readonly IndexField[]): Index => ({ fields, nameOrder: 
 /** The built-in index of every collection: by document name, ascending. */
 const BY_NAME = indexOf([]);
 
-function serve(shape: Shape, indexes: readonly Index[]): readonly Index[] | undefined {
+function findServingIndexes(shape: Shape, indexes: readonly Index[]): readonly Index[] | undefined {
   const { equal, contains, nameOrder } = shape;
   // A lookup by document name needs no other index.
-  if (equal.has(NAME)) return [BY_NAME];
+  if (equal.has(NAME_FIELD)) return [BY_NAME];
   if (fieldsOf(shape).length === 0 && nameOrder === 'ASCENDING') return [BY_NAME];
-  const wanted = [...[...equal].map((path) => ` ${path}`), ...[...contains].map((path) => `∋ ${path}`)];
+  const equalityKeys = [...[...equal].map((path) => ` ${path}`), ...[...contains].map((path) => `∋ ${path}`)];
   const usable = indexes.flatMap((index) => {
     const prefix = prefixFor(shape, index);
     const serves = prefix?.map(({ path, kind }) => `${kind === 'CONTAINS' ? '∋' : ''} ${path}`);
     return serves === undefined ? [] : [{ index, serves: new Set(serves) }];
   });
-  const alone = usable.find(({ serves }) => wanted.every((each) => serves.has(each)));
-  if (alone !== undefined) return [alone.index];
-  const merged: Index[] = [];
-  const left = new Set(wanted);
+  const coveringIndex = usable.find(({ serves }) => equalityKeys.every((each) => serves.has(each)));
+  if (coveringIndex !== undefined) return [coveringIndex.index];
+  const mergedIndexes: Index[] = [];
+  const uncoveredKeys = new Set(equalityKeys);
   for (const { index, serves } of usable) {
-    if (![...serves].some((each) => left.has(each))) continue;
-    merged.push(index);
-    for (const each of serves) left.delete(each);
+    if (![...serves].some((each) => uncoveredKeys.has(each))) continue;
+    mergedIndexes.push(index);
+    for (const each of serves) uncoveredKeys.delete(each);
   }
-  return left.size === 0 && merged.length > 0 ? merged : undefined;
+  return uncoveredKeys.size === 0 && mergedIndexes.length > 0 ? mergedIndexes : undefined;
 }
 
 /** Returns the index's leading equality fields, or undefined if the remaining fields do not match the query's order. */
@@ -132,11 +142,11 @@ function prefixFor(shape: Shape, { fields, nameOrder }: Index): readonly IndexFi
   if (length < 0) return undefined;
   const prefix = fields.slice(0, length);
   const rest = fields.slice(length);
-  const others = rest.slice(sorted.length).filter(({ kind }) => kind !== 'CONTAINS');
+  const aggregationFields = rest.slice(sorted.length).filter(({ kind }) => kind !== 'CONTAINS');
   const fits =
     prefix.every(({ path, kind }) => (kind === 'CONTAINS' ? contains : equal).has(path)) &&
     sorted.every(({ path, kind }, i) => rest[i]?.path === path && rest[i].kind === kind) &&
-    aggregated.every((path) => others.some((field) => field.path === path)) &&
+    aggregated.every((path) => aggregationFields.some((field) => field.path === path)) &&
     // An aggregation does not depend on the order of the documents.
     (aggregated.length > 0 || nameOrder === shape.nameOrder);
   return fits ? prefix : undefined;
@@ -158,22 +168,25 @@ function missing(
   { equal }: Shape,
   collectionGroup: string,
   queryScope: QueryScope,
-  own: readonly (readonly [string, readonly FieldIndex[]])[],
+  fieldIndexes: readonly (readonly [string, readonly FieldIndex[]])[],
 ): MissingIndex {
   const isImplied = impliedNameOrder(fields) === nameOrder;
   const [field] = fields;
-  const [single] = own;
+  const [single] = fieldIndexes;
   const isEqual = field !== undefined && equal.has(field.path);
   if (field !== undefined && single !== undefined && fields.length === 1 && (isImplied || isEqual)) {
     const kind = isEqual ? nameOrder : field.kind;
     const all = [...single[1], { queryScope, kind }];
-    const indexes = all.map((each) => ({ ...formOf(each.kind), queryScope: each.queryScope }));
+    const indexes = all.map((each) => ({ ...toFieldConfig(each.kind), queryScope: each.queryScope }));
     return { indexes: [], fieldOverrides: [{ collectionGroup, fieldPath: field.path, indexes }] };
   }
-  const named = isImplied ? fields : [...fields, { path: NAME, kind: nameOrder }];
-  const form = named.map(({ path, kind }) => ({ fieldPath: path, ...formOf(kind) }));
-  return { indexes: [{ collectionGroup, queryScope, fields: form }], fieldOverrides: [] };
+  const fieldsWithName = isImplied ? fields : [...fields, { path: NAME_FIELD, kind: nameOrder }];
+  const fieldDefinitions = fieldsWithName.map(({ path, kind }) => ({
+    fieldPath: path,
+    ...toFieldConfig(kind),
+  }));
+  return { indexes: [{ collectionGroup, queryScope, fields: fieldDefinitions }], fieldOverrides: [] };
 }
 
-const formOf = (kind: IndexField['kind']): object =>
+const toFieldConfig = (kind: IndexField['kind']): object =>
   kind === 'CONTAINS' ? { arrayConfig: 'CONTAINS' } : { order: kind };

@@ -3,7 +3,7 @@
  * conjunction has equality fields, array-contains fields, and a sort order that includes the range fields
  * (https://firebase.google.com/docs/firestore/query-data/index-overview).
  */
-import { type FieldPath, formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
+import { type FieldPath, formatFieldPath, isName, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import type { WireFilter } from './filters.ts';
 import type { IndexField } from './index-definitions.ts';
 import type { Query } from './query.ts';
@@ -18,7 +18,7 @@ export type Shape = Conjunction &
     aggregated: readonly string[];
   }>;
 
-const NOTHING: Conjunction = { equal: new Set(), contains: new Set() };
+const EMPTY_CONJUNCTION: Conjunction = { equal: new Set(), contains: new Set() };
 
 export const shapesOf = (
   query: Query,
@@ -42,33 +42,35 @@ function shapeOf(conjunction: Conjunction, { orders }: Query, aggregated: readon
         kind: sign === 1 ? 'ASCENDING' : 'DESCENDING',
       }),
     );
-  const known = new Set([...equal, ...sorted.map(({ path }) => path)]);
-  const others = new Set(aggregated.map(formatFieldPath).filter((path) => !known.has(path)));
+  const indexedPaths = new Set([...equal, ...sorted.map(({ path }) => path)]);
+  const aggregatedOnly = new Set(aggregated.map(formatFieldPath).filter((path) => !indexedPaths.has(path)));
   const nameOrder = orders.at(-1)?.sign === -1 ? 'DESCENDING' : 'ASCENDING';
-  return { ...conjunction, sorted, nameOrder, aggregated: [...others] };
+  return { ...conjunction, sorted, nameOrder, aggregated: [...aggregatedOnly] };
 }
 
 function conjunctionsOf(where: WireFilter | null): readonly Conjunction[] {
   if (where?.compositeFilter) {
     const parts = where.compositeFilter.filters.map(conjunctionsOf);
-    return where.compositeFilter.op === 'OR' ? distinct(parts.flat()) : parts.reduce(product, [NOTHING]);
+    return where.compositeFilter.op === 'OR'
+      ? distinct(parts.flat())
+      : parts.reduce(crossProduct, [EMPTY_CONJUNCTION]);
   }
   const filter = where?.fieldFilter ?? where?.unaryFilter;
-  const path = formatFieldPath(parseFieldPath(filter?.field?.fieldPath ?? NAME));
+  const path = formatFieldPath(parseFieldPath(filter?.field?.fieldPath ?? NAME_FIELD));
   const op = String(filter?.op);
-  if (EQUALITIES.has(op)) return [{ ...NOTHING, equal: new Set([path]) }];
-  if (ON_ELEMENTS.has(op)) return [{ ...NOTHING, contains: new Set([path]) }];
+  if (EQUALITY_OPERATORS.has(op)) return [{ ...EMPTY_CONJUNCTION, equal: new Set([path]) }];
+  if (ARRAY_OPERATORS.has(op)) return [{ ...EMPTY_CONJUNCTION, contains: new Set([path]) }];
   // A range field is already part of the query's order, so it adds no requirement here.
-  return [NOTHING];
+  return [EMPTY_CONJUNCTION];
 }
 
-const EQUALITIES: ReadonlySet<string> = new Set(['EQUAL', 'IN', 'IS_NULL', 'IS_NAN']);
-const ON_ELEMENTS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
+const EQUALITY_OPERATORS: ReadonlySet<string> = new Set(['EQUAL', 'IN', 'IS_NULL', 'IS_NAN']);
+const ARRAY_OPERATORS: ReadonlySet<string> = new Set(['ARRAY_CONTAINS', 'ARRAY_CONTAINS_ANY']);
 
-const product = (some: readonly Conjunction[], others: readonly Conjunction[]): readonly Conjunction[] =>
+const crossProduct = (left: readonly Conjunction[], right: readonly Conjunction[]): readonly Conjunction[] =>
   distinct(
-    some.flatMap((a) =>
-      others.map((b) => ({
+    left.flatMap((a) =>
+      right.map((b) => ({
         equal: new Set([...a.equal, ...b.equal]),
         contains: new Set([...a.contains, ...b.contains]),
       })),

@@ -6,21 +6,21 @@
 import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
-import { restartable } from '../faults/restart.ts';
+import { makeRestartable } from '../faults/restart.ts';
 import { rpcFaults } from '../faults/rpc.ts';
 import { type RunningServer, serve } from '../edge/grpc-server.ts';
 import { StatusError } from '../edge/status.ts';
 import { firestoreDefinition } from '../edge/protos.ts';
-import { withBytesChecked } from '../edge/unary.ts';
-import { admission, mapSteps, type Steps } from '../steps.ts';
-import { abandoned } from './abandoned.ts';
+import { withRequestBytesCheck } from '../edge/unary.ts';
+import { createCallAdmission, mapSteps, type Steps } from '../steps.ts';
+import { trackAbandonedTransactions } from './abandoned.ts';
 import { checkRequestSize } from './commits.ts';
 import type { Database, DatabaseStats } from './database.ts';
 import { indexChecks, type IndexOptions } from './index-check.ts';
 import { parseDefinitions } from './index-definitions.ts';
 import { indexEntryCheck } from './index-entry-limits.ts';
 import type { OpenStreams } from './listen.ts';
-import { firestoreLook, type FirestoreLook } from './look.ts';
+import { createFirestoreInspector, type FirestoreLook } from './look.ts';
 import { parseFirestore, captureFirestore } from './saved.ts';
 import { firestoreService } from './service.ts';
 import type { Microseconds } from './time.ts';
@@ -85,7 +85,7 @@ export type RunningFirestore = RunningServer &
     prepare(saved: unknown): Generator<void, () => void, void>;
   }>;
 
-const WRITING = /^(?:Commit|BatchWrite|CreateDocument|UpdateDocument)$/;
+const WRITE_METHODS = /^(?:Commit|BatchWrite|CreateDocument|UpdateDocument)$/;
 /** This many small calls take about 5 ms. */
 const CALLS_PER_TURN = 16;
 
@@ -93,7 +93,7 @@ const CALLS_PER_TURN = 16;
  * The URL path that tests call to clear a database in Google's emulator:
  * https://firebase.google.com/docs/emulator-suite/connect_firestore
  */
-const CLEAR = /^\/emulator\/v1\/(projects\/[^/]+\/databases\/[^/]+)\/documents\/?$/;
+const CLEAR_PATH = /^\/emulator\/v1\/(projects\/[^/]+\/databases\/[^/]+)\/documents\/?$/;
 
 /**
  * Starts a standalone Firestore emulator. Throws if the port is in use, or if a TTL policy or an index is invalid. The
@@ -121,18 +121,18 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
    * the database.
    */
   const latestTimes = new Map<string, Microseconds>();
-  const create = (name: string): Database =>
+  const createDatabase = (name: string): Database =>
     expiringDatabase(name, clock, policies, log, {
       after: latestTimes.get(name) ?? 0,
       checkEntries,
-      onWritten: fired.committed,
+      onWritten: triggerDispatcher.committed,
     });
-  const named = (name: string): Database => {
-    const found = databases.get(name) ?? create(name);
+  const getDatabase = (name: string): Database => {
+    const found = databases.get(name) ?? createDatabase(name);
     databases.set(name, found);
     return found;
   };
-  const fired = firestoreTriggers({
+  const triggerDispatcher = firestoreTriggers({
     clock,
     triggers,
     definition: firestoreDefinition(),
@@ -140,16 +140,18 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     remoteTargets,
     log: (line) => log(`firestore: ${line}`),
   });
-  const definition = withBytesChecked(firestoreDefinition(), WRITING, (bytes) =>
+  const definition = withRequestBytesCheck(firestoreDefinition(), WRITE_METHODS, (bytes) =>
     checkRequestSize(bytes.length),
   );
-  const follow = abandoned(clock, (name, transaction) => named(name).rollback(transaction));
-  const calls = admission(CALLS_PER_TURN);
-  const service = firestoreService(named, checks, follow, log, streams, calls);
+  const transactionTracker = trackAbandonedTransactions(clock, (name, transaction) =>
+    getDatabase(name).rollback(transaction),
+  );
+  const calls = createCallAdmission(CALLS_PER_TURN);
+  const service = firestoreService(getDatabase, checks, transactionTracker, log, streams, calls);
   const server = await serve(port, [[definition, service]], {
-    onDisconnect: follow.disconnected,
+    onDisconnect: transactionTracker.disconnected,
     async emulatorPaths(method, path) {
-      const name = method === 'DELETE' ? CLEAR.exec(path)?.[1] : undefined;
+      const name = method === 'DELETE' ? CLEAR_PATH.exec(path)?.[1] : undefined;
       if (name === undefined) return undefined;
       databases.get(decodeURIComponent(name))?.clear();
       return { status: 200, body: {} };
@@ -163,7 +165,7 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
     capture: () => captureFirestore(databases),
     *prepare(saved: unknown): Steps<() => void> {
       const restored = yield* mapSteps(yield* parseFirestore(saved), function* ({ name, docs, latestTime }) {
-        const filled = create(name);
+        const filled = createDatabase(name);
         return { name, latestTime, filled, open: yield* filled.restore(docs) };
       });
       return () => {
@@ -183,20 +185,22 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
       latestTimes.set(name, each.latest());
     }
     databases.clear();
-    fired.clear();
-    follow.close();
+    triggerDispatcher.clear();
+    transactionTracker.close();
   }
-  const restarts = restartable(faults, 'firestore', clock, server, state, log);
+  const restarts = makeRestartable(faults, 'firestore', clock, server, state, log);
   return {
     ...server,
     save: restarts.save,
     capture: restarts.capture,
     load: restarts.load,
     prepare: restarts.prepare,
-    stats: () => sum([...databases.values()]),
+    stats: () => sumStats([...databases.values()]),
     inFlight: () =>
-      databases.values().reduce((count, each) => count + each.building(), fired.inFlight() + calls.waiting()),
-    look: firestoreLook(databases),
+      databases
+        .values()
+        .reduce((count, each) => count + each.building(), triggerDispatcher.inFlight() + calls.waiting()),
+    look: createFirestoreInspector(databases),
     clear,
     async close() {
       restarts.detach();
@@ -205,14 +209,14 @@ export async function startFirestore(options: FirestoreOptions = {}): Promise<Ru
       clear();
       await server.close();
       await calls.enter();
-      follow.close();
+      transactionTracker.close();
       clear();
-      fired.clear();
+      triggerDispatcher.clear();
     },
   };
 }
 
-function sum(all: readonly Database[]): FirestoreStats {
+function sumStats(all: readonly Database[]): FirestoreStats {
   const stats = all.map((each) => each.stats());
   const total = (key: keyof DatabaseStats): number => stats.reduce((count, each) => count + each[key], 0);
   return {

@@ -5,7 +5,7 @@
  */
 import { forEach, sort, type Steps } from '../steps.ts';
 import type { Change, Doc } from './doc.ts';
-import { compareEntries, type Entry, entriesIn, type Order } from './entries.ts';
+import { compareEntries, type Entry, indexEntriesOf, type Order } from './entries.ts';
 import { formatFieldPath } from './field-path.ts';
 import { type SortedEntries, sortedEntries } from './sorted-entries.ts';
 
@@ -29,21 +29,21 @@ export type Indexes = Readonly<{
 export const MAX_INDEXES = 16;
 
 export function indexes(): Indexes {
-  const known = new Map<string, ReturnType<typeof createIndex>>();
+  const indexesByKey = new Map<string, ReturnType<typeof createIndex>>();
   return {
     get(orders, docs) {
       const key = orders
         .map(({ path, sign, byElement }) => `${byElement ? '[]' : sign} ${formatFieldPath(path)}`)
         .join();
-      const index = known.get(key) ?? createIndex(orders, docs);
-      known.delete(key);
-      known.set(key, index);
-      const [oldest] = known.keys();
-      if (known.size > MAX_INDEXES && oldest !== undefined) known.delete(oldest);
+      const index = indexesByKey.get(key) ?? createIndex(orders, docs);
+      indexesByKey.delete(key);
+      indexesByKey.set(key, index);
+      const [oldest] = indexesByKey.keys();
+      if (indexesByKey.size > MAX_INDEXES && oldest !== undefined) indexesByKey.delete(oldest);
       return index;
     },
     change(change) {
-      for (const index of known.values()) index.change(change);
+      for (const index of indexesByKey.values()) index.change(change);
     },
   };
 }
@@ -60,12 +60,12 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
    * Cleared when the build finishes, because V8 retains a finished generator's variables, including every document that
    * it read.
    */
-  let building: Steps | undefined = fill();
+  let buildSteps: Steps | undefined = fill();
 
   function* fill(): Steps {
     const all: Entry[] = [];
     yield* forEach(docs, (doc) => {
-      if (!deferred.has(doc.name.full)) for (const entry of entriesIn(orders, doc)) all.push(entry);
+      if (!deferred.has(doc.name.full)) for (const entry of indexEntriesOf(orders, doc)) all.push(entry);
     });
     yield* forEach(yield* sort(all, (a, b) => compareEntries(a, b, orders)), entries.append);
     // From here on, changes are applied immediately, so that constant writes cannot keep the build from finishing.
@@ -74,20 +74,20 @@ function createIndex(orders: readonly Order[], docs: Iterable<Doc>): Index & Pic
   }
   function apply({ name, before, after }: Change): void {
     deferred.delete(name.full);
-    if (before) for (const entry of entriesIn(orders, before)) entries.remove(entry);
-    if (after) for (const entry of entriesIn(orders, after)) entries.insert(entry);
+    if (before) for (const entry of indexEntriesOf(orders, before)) entries.remove(entry);
+    if (after) for (const entry of indexEntriesOf(orders, after)) entries.insert(entry);
   }
   function change(latest: Change): void {
     const earlier = deferred.get(latest.name.full);
-    const whole = earlier ? { ...latest, before: earlier.before } : latest;
-    if (isSorted) apply(whole);
-    else deferred.set(whole.name.full, whole);
+    const combinedChange = earlier ? { ...latest, before: earlier.before } : latest;
+    if (isSorted) apply(combinedChange);
+    else deferred.set(combinedChange.name.full, combinedChange);
   }
   function build(steps: number): boolean {
-    for (let taken = 0; building !== undefined && taken < steps; taken += 1) {
-      if (building.next().done) building = undefined;
+    for (let stepCount = 0; buildSteps !== undefined && stepCount < steps; stepCount += 1) {
+      if (buildSteps.next().done) buildSteps = undefined;
     }
-    return building === undefined;
+    return buildSteps === undefined;
   }
   return {
     change,

@@ -8,7 +8,7 @@ import { parseQuery, type WireQuery } from './query.ts';
 import { rangeOf, runQuery } from './query-run.ts';
 import { manualClock } from '../manual-clock.ts';
 import type { WireWrite } from './writes.ts';
-import type { Reading, Selector } from './reading.ts';
+import type { ReadOperation, ConsistencySelector } from './reading.ts';
 
 /**
  * Runs transactions, plain writes and snapshots concurrently on five documents, yielding at random points. For every
@@ -85,7 +85,7 @@ const wireQuery = (group: number, offset: number, limit: number): WireQuery => (
   limit: { value: limit },
 });
 
-function readingOf(step: Exclude<Step, { kind: 'pause' }>): Reading<State> {
+function readingOf(step: Exclude<Step, { kind: 'pause' }>): ReadOperation<State> {
   const stateOf = (docs: readonly { name: { full: string }; fields: Record<string, unknown> }[]): State =>
     Object.fromEntries(
       docs.map(({ name, fields }) => [
@@ -130,7 +130,7 @@ async function run(db: Database, { mode, steps, writes }: Script): Promise<Event
   try {
     if (mode !== 'plain') {
       transaction = db.begin(mode === 'readOnly' ? { mode } : { mode, retry: undefined });
-      const selector: Selector = { kind: 'transaction', id: transaction };
+      const selector: ConsistencySelector = { kind: 'transaction', id: transaction };
       for (const each of steps) {
         await turn();
         if (each.kind === 'pause') continue;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { changeFeed } from './change-feed.ts';
+import { createChangeFeed } from './change-feed.ts';
 import type { Doc } from './doc.ts';
 import { documents } from './documents.ts';
 import { parseTarget } from './listen-targets.ts';
@@ -68,7 +68,7 @@ describe('a listener', () => {
   test("applying a target's updates reproduces the query result, even if an update covers many commits", () => {
     const property = fc.property(query, rounds, (wire, all) => {
       const store = documents();
-      const feed = changeFeed();
+      const feed = createChangeFeed();
       const structuredQuery = wire;
       const target = parseTarget(
         { targetType: 'query', query: { parent, structuredQuery }, targetId: 1, once: false },
@@ -115,7 +115,7 @@ describe('a listener', () => {
   });
 
   test('listeners are notified asynchronously in batches, once for several commits', async () => {
-    const feed = changeFeed();
+    const feed = createChangeFeed();
     const notified: number[] = [];
     const all = Array.from({ length: 100 }, (_, i) =>
       feed.watch({ documents: new Set([nameOf('c/a').full]) }, () => notified.push(i)),

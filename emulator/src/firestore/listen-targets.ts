@@ -6,13 +6,13 @@
  * changed document is checked individually.
  */
 import { invalidArgument } from '../edge/status.ts';
-import type { Interest, Touched } from './change-feed.ts';
+import type { WatchTarget, ChangedDocument } from './change-feed.ts';
 import type { Doc } from './doc.ts';
 import type { View } from './documents.ts';
 import type { FieldPath } from './field-path.ts';
 import type { IndexCheck } from './index-check.ts';
 import { type DocumentName, parseDocument } from './names.ts';
-import { parseQuery, type Query, refuseNearest } from './query.ts';
+import { parseQuery, type Query, rejectVectorSearch } from './query.ts';
 import { alters, type QueryRange, rangeOf, runQuery } from './query-run.ts';
 import type { WireTarget } from './requests.ts';
 
@@ -25,13 +25,13 @@ export type Update = Readonly<
 >;
 
 export type Target = Readonly<{
-  interest: Interest;
+  interest: WatchTarget;
   query?: Query;
   /**
    * Returns the updates to send to the client. If `touched` is undefined, as on the first call, any document may have
    * changed.
    */
-  refresh(view: View, touched: ReadonlyMap<string, Touched> | undefined): readonly Update[];
+  refresh(view: View, touched: ReadonlyMap<string, ChangedDocument> | undefined): readonly Update[];
 }>;
 
 /** Throws INVALID_ARGUMENT, or UNIMPLEMENTED for a query that this server does not run. */
@@ -45,7 +45,7 @@ export function parseTarget(wire: WireTarget, database: string, check: IndexChec
     const { structuredQuery, parent } = wire.query;
     if (!structuredQuery) throw invalidArgument('a target with a query needs a structured_query');
     const query = parseQuery(structuredQuery, parent, database);
-    refuseNearest(query, 'Listen');
+    rejectVectorSearch(query, 'Listen');
     check(query, structuredQuery.where);
     return queryTarget(query);
   }
@@ -53,7 +53,7 @@ export function parseTarget(wire: WireTarget, database: string, check: IndexChec
 }
 
 function documentsTarget(names: readonly DocumentName[]): Target {
-  const shown = new Map<string, Doc | undefined>();
+  const sentDocs = new Map<string, Doc | undefined>();
   return {
     interest: { documents: new Set(names.map(({ full }) => full)) },
     refresh(view, touched) {
@@ -61,8 +61,8 @@ function documentsTarget(names: readonly DocumentName[]): Target {
       for (const name of names) {
         if (touched?.has(name.full) === false) continue;
         const doc = view.get(name);
-        if (shown.has(name.full) && shown.get(name.full) === doc) continue;
-        shown.set(name.full, doc);
+        if (sentDocs.has(name.full) && sentDocs.get(name.full) === doc) continue;
+        sentDocs.set(name.full, doc);
         updates.push(
           doc === undefined
             ? { kind: 'deleted', name: name.full }
@@ -76,20 +76,25 @@ function documentsTarget(names: readonly DocumentName[]): Target {
 
 function queryTarget(query: Query): Target {
   const { select } = query;
-  const everyMatch = rangeOf(query);
+  const fullRange = rangeOf(query);
   const isBounded = query.offset > 0 || query.limit !== Number.POSITIVE_INFINITY;
-  const shown = new Map<string, Doc>();
+  const sentDocs = new Map<string, Doc>();
   /** The range covered by the last run of the query. */
   let range: QueryRange | undefined;
 
   /** Adds the update for one document, if the client's copy is out of date. */
-  function show(name: DocumentName, doc: Doc | undefined, isIn: boolean, updates: Update[]): void {
-    const before = shown.get(name.full);
-    if (isIn && doc !== undefined) {
+  function updateDocument(
+    name: DocumentName,
+    doc: Doc | undefined,
+    isInResult: boolean,
+    updates: Update[],
+  ): void {
+    const before = sentDocs.get(name.full);
+    if (isInResult && doc !== undefined) {
       if (before === doc) return;
-      shown.set(name.full, doc);
+      sentDocs.set(name.full, doc);
       updates.push({ kind: 'changed', doc, select });
-    } else if (shown.delete(name.full)) {
+    } else if (sentDocs.delete(name.full)) {
       updates.push({ kind: doc === undefined ? 'deleted' : 'removed', name: name.full });
     }
   }
@@ -99,10 +104,10 @@ function queryTarget(query: Query): Target {
     range = found.range;
     const names = new Set(found.docs.map(({ name }) => name.full));
     const updates: Update[] = [];
-    for (const { name } of shown.values()) {
-      if (!names.has(name.full)) show(name, view.get(name), false, updates);
+    for (const { name } of sentDocs.values()) {
+      if (!names.has(name.full)) updateDocument(name, view.get(name), false, updates);
     }
-    for (const doc of found.docs) show(doc.name, doc, true, updates);
+    for (const doc of found.docs) updateDocument(doc.name, doc, true, updates);
     return updates;
   }
 
@@ -112,16 +117,16 @@ function queryTarget(query: Query): Target {
     refresh(view, touched) {
       if (touched === undefined || range === undefined) return run(view);
       if (isBounded) {
-        const last = range;
+        const lastRange = range;
         const isAltered = [...touched.values()].some(({ name, before }) =>
-          alters({ name, before, after: view.get(name) }, last),
+          alters({ name, before, after: view.get(name) }, lastRange),
         );
         return isAltered ? run(view) : [];
       }
       const updates: Update[] = [];
       for (const { name } of touched.values()) {
         const doc = view.get(name);
-        show(name, doc, doc !== undefined && everyMatch.covers(doc), updates);
+        updateDocument(name, doc, doc !== undefined && fullRange.covers(doc), updates);
       }
       return updates;
     },

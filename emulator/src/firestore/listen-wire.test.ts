@@ -3,7 +3,7 @@ import { after, afterEach, before, beforeEach, describe, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { until } from '../until.ts';
 import { type Answer, type TestBed, testBed } from './testing.ts';
-import { brief, type RawListen, rawListen } from './testing-listen.ts';
+import { summarizeResponse, type RawListen, rawListen } from './testing-listen.ts';
 
 const INVALID_ARGUMENT = 3;
 const database = 'projects/p/databases/d';
@@ -41,7 +41,7 @@ describe('the Listen stream', () => {
     update: { name: name(path), fields: { n: { integerValue: n } } },
   });
   const remove = (path: string) => ({ delete: name(path) });
-  const snapshot = async (): Promise<string[]> => (await stream.snapshot()).map(brief);
+  const snapshot = async (): Promise<string[]> => (await stream.snapshot()).map(summarizeResponse);
   const readTimes = (): number[] =>
     stream.answers.flatMap((answer) => {
       const time = (answer['targetChange'] as Answer | undefined)?.['readTime'] as
@@ -70,7 +70,7 @@ describe('the Listen stream', () => {
     while (bed.server.inFlight() === 0 && stream.answers.length === 0) await nextTurn();
     assert.equal(bed.server.inFlight(), 1);
     await stream.ended;
-    assert.deepEqual(stream.answers.map(brief), [
+    assert.deepEqual(stream.answers.map(summarizeResponse), [
       'ADD 1',
       'change 1 rows/0',
       'CURRENT 1',
@@ -174,7 +174,7 @@ describe('the Listen stream', () => {
     await stream.until('REMOVE 5');
     await commit(set('rows/a', 1));
     const answers = await stream.snapshot();
-    assert.deepEqual(answers.map(brief), [
+    assert.deepEqual(answers.map(summarizeResponse), [
       'REMOVE 2',
       'REMOVE 3',
       'REMOVE 4',
@@ -243,7 +243,7 @@ describe('the Listen stream', () => {
       );
     for (let i = 0; i < 40 && !isLast(stream.answers); i++) await stream.snapshot();
     assert.ok(isLast(stream.answers));
-    const sent = stream.answers.filter((answer) => brief(answer) === 'change 1 rows/a').length;
+    const sent = stream.answers.filter((answer) => summarizeResponse(answer) === 'change 1 rows/a').length;
     assert.ok(sent < 40, `it got ${sent} versions of 41`);
   });
 });

@@ -7,7 +7,7 @@
  */
 import { type handleBidiStreamingCall, Metadata } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
-import type { Watched } from './change-feed.ts';
+import type { Watcher } from './change-feed.ts';
 import type { Database } from './database.ts';
 import type { IndexChecks } from './index-check.ts';
 import { parseTarget, type Target, type Update } from './listen-targets.ts';
@@ -15,7 +15,7 @@ import { parseDatabase } from './names.ts';
 import { type ListenRequest, toWireDocument, type WireTarget } from './requests.ts';
 import { type Microseconds, toWire } from './time.ts';
 
-type Listening = Readonly<{ target: Target; watched: Watched }>;
+type ActiveTarget = Readonly<{ target: Target; watched: Watcher }>;
 type Send = (response: object) => void;
 
 /** One callback per open stream, which ends that stream with an error. */
@@ -30,48 +30,48 @@ export function listen(
   return (call) => {
     let isSlow = false;
     let targets: Targets | undefined;
-    let isOver = false;
+    let hasEnded = false;
     const end = (): void => {
-      isOver = true;
+      hasEnded = true;
       streams.delete(fail);
       targets?.close();
     };
     const fail = (error: unknown): void => {
-      if (isOver) return;
+      if (hasEnded) return;
       end();
       // Send headers first. Without them, the client treats the error as a broken connection instead of a response.
       call.sendMetadata(new Metadata());
       call.emit('error', toStatus(error, call.getPath()));
     };
     const send: Send = (response) => {
-      if (!isOver && !call.write(response)) isSlow = true;
+      if (!hasEnded && !call.write(response)) isSlow = true;
     };
     const refresh = (): void => {
       try {
-        if (!isOver && !isSlow) targets?.refresh();
+        if (!hasEnded && !isSlow) targets?.refresh();
       } catch (error) {
         fail(error);
       }
     };
-    let handled = Promise.resolve();
+    let requestQueue = Promise.resolve();
     /**
      * Handles requests in order, because a new target may wait for its index and later requests must not overtake it.
      */
-    const inOrder = (handle: () => void | Promise<void>): void => {
-      handled = handled.then(() => (isOver ? undefined : handle())).catch(fail);
+    const enqueue = (handle: () => void | Promise<void>): void => {
+      requestQueue = requestQueue.then(() => (hasEnded ? undefined : handle())).catch(fail);
     };
     call.on('drain', () => {
       isSlow = false;
       refresh();
     });
     call.on('data', (request: ListenRequest) =>
-      inOrder(() => {
-        targets ??= targetsOf(parseDatabase(request.database), databases, checks, send, refresh);
+      enqueue(() => {
+        targets ??= createTargets(parseDatabase(request.database), databases, checks, send, refresh);
         return targets.handle(request);
       }),
     );
     call.on('end', () =>
-      inOrder(() => {
+      enqueue(() => {
         end();
         call.end();
       }),
@@ -85,7 +85,7 @@ export function listen(
 
 type Targets = Readonly<{ handle(request: ListenRequest): Promise<void>; refresh(): void; close(): void }>;
 
-function targetsOf(
+function createTargets(
   name: string,
   databases: (name: string) => Database,
   checks: IndexChecks,
@@ -93,21 +93,21 @@ function targetsOf(
   notify: () => void,
 ): Targets {
   const database = databases(name);
-  const targets = new Map<number, Listening>();
+  const targets = new Map<number, ActiveTarget>();
   let assignsIds = false;
   let isClosed = false;
 
   /** Sends the pending updates of all targets. Returns true if it sent any. */
   function sendUpdates(readTime: Microseconds): boolean {
     const { view } = database.current();
-    let isNew = false;
+    let hasUpdates = false;
     for (const [id, { target, watched }] of targets) {
       if (!watched.isTouched()) continue;
       const updates = target.refresh(view, watched.take());
       for (const update of updates) send(toResponse(update, id, readTime));
-      isNew ||= updates.length > 0;
+      hasUpdates ||= updates.length > 0;
     }
-    return isNew;
+    return hasUpdates;
   }
 
   /** An empty `targetIds` means all targets: the stream has reached a consistent snapshot. */
@@ -128,14 +128,14 @@ function targetsOf(
       assignsIds ||= wire.targetId === 0;
       const target = parseTarget(wire, name, checks(name));
       if (target.query) await database.buildIndexes(target.query);
-      if (!isClosed) begin(id, target, wire);
+      if (!isClosed) startTarget(id, target, wire);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       remove(id, { code: error.code, message: error.message, details: [] });
     }
   }
 
-  function begin(id: number, target: Target, { resumeType, once }: WireTarget): void {
+  function startTarget(id: number, target: Target, { resumeType, once }: WireTarget): void {
     send({ targetChange: { targetChangeType: 'ADD', targetIds: [id] } });
     if (resumeType !== undefined) send({ targetChange: { targetChangeType: 'RESET', targetIds: [id] } });
     database.feed.settle();

@@ -6,7 +6,7 @@ import { invalidArgument } from '../edge/status.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
 import type { View } from './documents.ts';
-import { entryIn } from './entries.ts';
+import { indexEntryOf } from './entries.ts';
 import type { IndexChecks } from './index-check.ts';
 import { databaseOf, parseParent } from './names.ts';
 import { comparePaths, compareStrings } from './order.ts';
@@ -14,7 +14,7 @@ import { parsePageSize, parseToken, toToken } from './pages.ts';
 import { readQuery } from './queries.ts';
 import { parseQuery, type WireQuery } from './query.ts';
 import { rangeOf } from './query-run.ts';
-import type { Reading } from './reading.ts';
+import type { ReadOperation } from './reading.ts';
 import {
   type ListCollectionIdsRequest,
   type ListDocumentsRequest,
@@ -24,16 +24,16 @@ import {
 } from './requests.ts';
 import { fieldsOf, type WireValue } from './values.ts';
 
-type DatabaseNamed = (name: string) => Database;
+type GetDatabase = (name: string) => Database;
 
 /**
  * A page size limit chosen for this emulator. The service only documents that it may return fewer than page_size
  * results.
  */
-const MAX_DOCUMENTS = 1_000;
-const MAX_COLLECTIONS = 1_000;
+const MAX_DOCUMENTS_PER_PAGE = 1_000;
+const MAX_COLLECTIONS_PER_PAGE = 1_000;
 
-const NO_QUERY: WireQuery = {
+const EMPTY_QUERY: WireQuery = {
   select: null,
   from: [],
   where: null,
@@ -46,9 +46,9 @@ const NO_QUERY: WireQuery = {
 
 export const listDocuments =
   (checks: IndexChecks) =>
-  async (databases: DatabaseNamed, request: ListDocumentsRequest, signal: AbortSignal) => {
+  async (databases: GetDatabase, request: ListDocumentsRequest, signal: AbortSignal) => {
     const mask = parseMask(request.mask);
-    const size = parsePageSize(request, MAX_DOCUMENTS);
+    const size = parsePageSize(request, MAX_DOCUMENTS_PER_PAGE);
     const page = { size, after: parseToken(request) };
     if (request.showMissing && request.orderBy !== '') {
       throw invalidArgument('show_missing may not go with order_by');
@@ -66,15 +66,15 @@ export const listDocuments =
     };
   };
 
-export async function listCollectionIds(databases: DatabaseNamed, request: ListCollectionIdsRequest) {
-  const size = parsePageSize(request, MAX_COLLECTIONS);
+export async function listCollectionIds(databases: GetDatabase, request: ListCollectionIdsRequest) {
+  const size = parsePageSize(request, MAX_COLLECTIONS_PER_PAGE);
   const after = parseToken(request);
   const database = databaseOf(request.parent);
   const parent = parseParent(request.parent, database);
   const prefix = parent.length === 0 ? '' : `${parent.join('/')}/`;
   const look = (view: View) => {
-    const below = [...view.collections()].filter((path) => path.startsWith(prefix));
-    const ids = new Set(below.map((path) => path.slice(prefix.length).split('/', 1)[0] ?? ''));
+    const descendantPaths = [...view.collections()].filter((path) => path.startsWith(prefix));
+    const ids = new Set(descendantPaths.map((path) => path.slice(prefix.length).split('/', 1)[0] ?? ''));
     return { documents: [], result: [...ids].sort(compareStrings) };
   };
   const { result } = await databases(database).read(parseSelector(request), { look });
@@ -86,20 +86,20 @@ export async function listCollectionIds(databases: DatabaseNamed, request: ListC
   };
 }
 
-type PageAsked = Readonly<{ size: number; after: unknown }>;
+type PageRequest = Readonly<{ size: number; after: unknown }>;
 type Row = Readonly<{ name: string; doc: Doc | undefined }>;
-type PageFound = Readonly<{ rows: readonly Row[]; next: unknown }>;
+type PageResult = Readonly<{ rows: readonly Row[]; next: unknown }>;
 
 /** Reads a page of existing documents by running a query with a cursor and a limit. */
 function readPage(
   request: ListDocumentsRequest,
-  { size, after }: PageAsked,
+  { size, after }: PageRequest,
   checks: IndexChecks,
-): Reading<PageFound> {
+): ReadOperation<PageResult> {
   const startAt = Array.isArray(after) ? { values: after as WireValue[], before: false } : null;
   const query = parseQuery(
     {
-      ...NO_QUERY,
+      ...EMPTY_QUERY,
       from: [{ collectionId: request.collectionId, allDescendants: false }],
       orderBy: parseOrderBy(request.orderBy),
       startAt,
@@ -114,7 +114,7 @@ function readPage(
     const page = docs.slice(0, size);
     const last = docs.length > size ? page.at(-1) : undefined;
     const next = last && [
-      ...(entryIn(query.orders, last)?.keys ?? []),
+      ...(indexEntryOf(query.orders, last)?.keys ?? []),
       { valueType: 'referenceValue', referenceValue: last.name.full },
     ];
     return { rows: page.map((doc) => ({ name: doc.name.full, doc })), next };
@@ -125,20 +125,23 @@ function readPage(
  * In a transaction, this locks all descendants of the parent, because any descendant can make a missing document appear
  * in the list.
  */
-function readWithMissing(request: ListDocumentsRequest, { size, after }: PageAsked): Reading<PageFound> {
+function readWithMissing(
+  request: ListDocumentsRequest,
+  { size, after }: PageRequest,
+): ReadOperation<PageResult> {
   const { parent, collectionId } = request;
   const database = databaseOf(parent);
   const from = [{ collectionId: '', allDescendants: true }];
-  const everything = parseQuery({ ...NO_QUERY, from }, parent, database);
+  const descendantsQuery = parseQuery({ ...EMPTY_QUERY, from }, parent, database);
   // Parsing the query validates the collection ID.
   const { scope } = parseQuery(
-    { ...NO_QUERY, from: [{ collectionId, allDescendants: false }] },
+    { ...EMPTY_QUERY, from: [{ collectionId, allDescendants: false }] },
     parent,
     database,
   );
   const root = `${database}/documents/`;
   return {
-    range: rangeOf(everything),
+    range: rangeOf(descendantsQuery),
     look(view) {
       const rows = rowsBelow(view, scope.parent, collectionId, root);
       const sorted = [...rows.values()].sort((a, b) => comparePaths(a.name, b.name));
@@ -146,7 +149,7 @@ function readWithMissing(request: ListDocumentsRequest, { size, after }: PageAsk
       const page = rest.slice(0, size);
       return {
         documents: page.map(({ name }) => name),
-        range: rangeOf(everything),
+        range: rangeOf(descendantsQuery),
         result: { rows: page, next: rest.length > size ? page.at(-1)?.name : undefined },
       };
     },

@@ -4,7 +4,7 @@
  * If a waiting request's document set changes, as a query result can, the request keeps its arrival position.
  */
 import type { Owner, Request } from './lock-types.ts';
-import { reachersOf } from './wait-graph.ts';
+import { createWaitsForCheck } from './wait-graph.ts';
 
 export type DocumentQueues = Readonly<{
   /** Moves the request from its current queues to the queues of these documents. */
@@ -26,7 +26,7 @@ type Queue = Readonly<{ all: Request[]; changes: Request[] }>;
 export function documentQueues(): DocumentQueues {
   const holders = new Map<string, Set<Owner>>();
   let queues = new Map<string, Queue>();
-  let shares = 0;
+  let lockCount = 0;
 
   const leave = (request: Request, document: string): void => {
     const queue = queues.get(document);
@@ -45,37 +45,37 @@ export function documentQueues(): DocumentQueues {
   return {
     move(request, documents) {
       if (documents === request.documents) return;
-      const wanted = new Set(documents);
+      const newDocuments = new Set(documents);
       const current = new Set(request.documents);
-      for (const document of current) if (!wanted.has(document)) leave(request, document);
-      for (const document of wanted) if (!current.has(document)) join(request, document);
+      for (const document of current) if (!newDocuments.has(document)) leave(request, document);
+      for (const document of newDocuments) if (!current.has(document)) join(request, document);
       request.documents = documents;
       // V8 links each outgrown hash table of a Map to the next table, so a long-lived Map retains every request until a
       // full garbage collection.
       if (queues.size === 0) queues = new Map();
     },
     block(request) {
-      const waitsForIt = reachersOf(request.owner);
+      const waitsForRequester = createWaitsForCheck(request.owner);
       for (const document of request.documents) {
         for (const holder of holders.get(document) ?? []) {
           if (holder === request.owner || holder === request.owner.predecessor) continue;
           if (request.isChange || holder.isExclusive) request.holders.add(holder);
         }
         const queue = queues.get(document);
-        const before = nearestAhead(
+        const ownerAhead = nearestAhead(
           (request.isChange ? queue?.all : queue?.changes) ?? [],
           request,
-          waitsForIt,
+          waitsForRequester,
         );
-        if (before !== undefined) request.ahead.add(before);
+        if (ownerAhead !== undefined) request.ahead.add(ownerAhead);
       }
     },
     hold(owner, documents) {
       for (const document of documents) {
-        const sharing = holders.get(document) ?? new Set();
-        holders.set(document, sharing);
-        if (!sharing.has(owner)) shares += 1;
-        sharing.add(owner);
+        const documentHolders = holders.get(document) ?? new Set();
+        holders.set(document, documentHolders);
+        if (!documentHolders.has(owner)) lockCount += 1;
+        documentHolders.add(owner);
         owner.documents.add(document);
         const { all = [], changes = [] } = queues.get(document) ?? {};
         for (const other of owner.isExclusive ? all : changes) {
@@ -85,13 +85,13 @@ export function documentQueues(): DocumentQueues {
     },
     free(owner) {
       for (const document of owner.documents) {
-        const sharing = holders.get(document);
-        if (sharing?.delete(owner) === true) shares -= 1;
-        if (sharing?.size === 0) holders.delete(document);
+        const documentHolders = holders.get(document);
+        if (documentHolders?.delete(owner) === true) lockCount -= 1;
+        if (documentHolders?.size === 0) holders.delete(document);
       }
       owner.documents.clear();
     },
-    held: () => shares,
+    held: () => lockCount,
   };
 }
 
@@ -99,17 +99,17 @@ export function documentQueues(): DocumentQueues {
 function nearestAhead(
   queue: readonly Request[],
   request: Request,
-  waitsForIt: (owner: Owner) => boolean,
+  waitsForRequester: (owner: Owner) => boolean,
 ): Owner | undefined {
-  for (let i = placeOf(queue, request.number) - 1; i >= 0; i--) {
+  for (let i = lowerBound(queue, request.number) - 1; i >= 0; i--) {
     const owner = queue[i]?.owner;
-    if (owner !== undefined && owner !== request.owner && !waitsForIt(owner)) return owner;
+    if (owner !== undefined && owner !== request.owner && !waitsForRequester(owner)) return owner;
   }
   return undefined;
 }
 
 /** Returns the index of the first request whose arrival number is at least `number`. */
-function placeOf(queue: readonly Request[], number: number): number {
+function lowerBound(queue: readonly Request[], number: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -120,10 +120,10 @@ function placeOf(queue: readonly Request[], number: number): number {
 }
 
 function insert(queue: Request[], request: Request): void {
-  queue.splice(placeOf(queue, request.number), 0, request);
+  queue.splice(lowerBound(queue, request.number), 0, request);
 }
 
 function remove(queue: Request[], request: Request): void {
-  const place = placeOf(queue, request.number);
-  if (queue[place] === request) queue.splice(place, 1);
+  const index = lowerBound(queue, request.number);
+  if (queue[index] === request) queue.splice(index, 1);
 }

@@ -3,16 +3,16 @@
  * waits for all of them, which prevents phantom reads. If two owners read a range and both write into it, they deadlock
  * at commit and the younger is aborted.
  */
-import type { LockRules, Owner, Waiting } from './lock-types.ts';
-import { reachersOf } from './wait-graph.ts';
+import type { LockRules, Owner, WaitingRequest } from './lock-types.ts';
+import { createWaitsForCheck } from './wait-graph.ts';
 
 export type RangeLocks<R, C> = Readonly<{
   /**
    * Adds to the request's `ahead` the owner of each earlier waiting request that would write into the request's range.
    */
-  block(request: Waiting<R, C>): void;
+  block(request: WaitingRequest<R, C>): void;
   /** Adds to the request's `holders` each owner that holds a range that the planned writes would alter. */
-  blockChanges(request: Waiting<R, C>): void;
+  blockChanges(request: WaitingRequest<R, C>): void;
   /**
    * Gives the owner a shared lock on the range. Waiting requests that would write into the range now also wait for this
    * owner.
@@ -23,35 +23,35 @@ export type RangeLocks<R, C> = Readonly<{
 
 export function rangeLocks<R, C>(
   rules: LockRules<R, C>,
-  waiting: ReadonlySet<Waiting<R, C>>,
+  waiting: ReadonlySet<WaitingRequest<R, C>>,
 ): RangeLocks<R, C> {
-  const held = new Map<Owner, R[]>();
-  const wouldAlter = ({ changes }: Waiting<R, C>, range: R): boolean =>
+  const rangesByOwner = new Map<Owner, R[]>();
+  const wouldAlter = ({ changes }: WaitingRequest<R, C>, range: R): boolean =>
     changes.some((change) => rules.alters(change, range));
 
   return {
     block({ owner, attempt, number, ahead }) {
       const { range } = attempt;
       if (range === undefined) return;
-      const waitsForIt = reachersOf(owner);
+      const waitsForRequester = createWaitsForCheck(owner);
       for (const other of waiting) {
         if (other.number >= number || other.owner === owner || !wouldAlter(other, range)) continue;
-        if (!waitsForIt(other.owner)) ahead.add(other.owner);
+        if (!waitsForRequester(other.owner)) ahead.add(other.owner);
       }
     },
     blockChanges(request) {
       const { owner, holders } = request;
       if (request.changes.length === 0) return;
-      for (const [holder, ranges] of held) {
+      for (const [holder, ranges] of rangesByOwner) {
         if (holder !== owner && ranges.some((range) => wouldAlter(request, range))) holders.add(holder);
       }
     },
     hold(owner, range) {
-      held.set(owner, [...(held.get(owner) ?? []), range]);
+      rangesByOwner.set(owner, [...(rangesByOwner.get(owner) ?? []), range]);
       for (const other of waiting) {
         if (other.owner !== owner && wouldAlter(other, range)) other.holders.add(owner);
       }
     },
-    free: (owner) => held.delete(owner),
+    free: (owner) => rangesByOwner.delete(owner),
   };
 }

@@ -67,7 +67,7 @@ export type LockRules<R, C> = Readonly<{
   alters(change: C, range: R): boolean;
 }>;
 
-export type Waiting<R, C> = Request & {
+export type WaitingRequest<R, C> = Request & {
   readonly attempt: Attempt<R, C, unknown>;
   /** The changes planned by the latest attempt. */
   changes: readonly C[];

@@ -21,7 +21,7 @@ import {
   type LockRules,
   type Owner,
   type Request,
-  type Waiting,
+  type WaitingRequest,
 } from './lock-types.ts';
 import { breakCycle } from './wait-graph.ts';
 
@@ -39,7 +39,7 @@ export type Locks<R, C> = Readonly<{
   /** Ends an owner, releases its locks and rejects its waiting requests with the error. Safe to call twice. */
   release(owner: Owner, error?: Error): void;
   /** Rejects all waiting requests with the error. Held locks are not released. */
-  refuseWaiting(error: Error): void;
+  rejectWaiting(error: Error): void;
   held(): number;
   waiting(): number;
 }>;
@@ -50,20 +50,20 @@ export type Locks<R, C> = Readonly<{
 export const LOCK_WAIT_MS = 30_000;
 
 export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, C> {
-  const waiting = new Set<Waiting<R, C>>();
+  const waiting = new Set<WaitingRequest<R, C>>();
   const queues = documentQueues();
   const ranges = rangeLocks(rules, waiting);
   /**
-   * `changed` holds the owners whose locks or waits changed since their waiters were last tried. `ended` holds the
+   * `changedOwners` holds the owners whose locks or waits changed since their waiters were last tried. `endedOwners` holds the
    * owners that have ended.
    */
-  const changed = new Set<Owner>();
-  const ended = new Set<Owner>();
-  let numbers = 0;
+  const changedOwners = new Set<Owner>();
+  const endedOwners = new Set<Owner>();
+  let lastRequestNumber = 0;
   let isDraining = false;
 
   /** Tries to grant the request now. Returns true if the request was resolved or rejected. */
-  function attempt(request: Waiting<R, C>): boolean {
+  function attempt(request: WaitingRequest<R, C>): boolean {
     request.holders = new Set();
     request.ahead = new Set();
     try {
@@ -85,36 +85,36 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     return true;
   }
 
-  function grant(request: Waiting<R, C>, range: R | undefined): void {
+  function grant(request: WaitingRequest<R, C>, range: R | undefined): void {
     const { owner } = request;
     if (request.attempt.isLast !== true) {
       owner.hasHeld = true;
       queues.hold(owner, request.documents);
       if (range !== undefined) ranges.hold(owner, range);
-      if (owner.requests.size > 0) changed.add(owner);
+      if (owner.requests.size > 0) changedOwners.add(owner);
     }
     const value = request.attempt.run();
     settle(request, () => request.resolve(value));
     if (request.attempt.isLast === true) release(owner);
   }
 
-  function settle(request: Waiting<R, C>, answer: () => void): void {
+  function settle(request: WaitingRequest<R, C>, respond: () => void): void {
     if (request.settled) return;
     request.settled = true;
     request.forget();
     queues.move(request, []);
-    if (waiting.delete(request)) changed.add(request.owner);
+    if (waiting.delete(request)) changedOwners.add(request.owner);
     request.owner.requests.delete(request);
-    answer();
+    respond();
   }
 
-  function release(owner: Owner, error: Error = aborted('the transaction has ended')): void {
+  function release(owner: Owner, error: Error = abortedError('the transaction has ended')): void {
     for (const request of waiting) {
       if (request.owner === owner) settle(request, () => request.reject(error));
     }
     queues.free(owner);
     ranges.free(owner);
-    ended.add(owner);
+    endedOwners.add(owner);
     drain();
   }
 
@@ -123,13 +123,13 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     if (isDraining) return;
     isDraining = true;
     try {
-      while (changed.size + ended.size > 0) {
-        const [altered, gone] = [new Set(changed), new Set(ended)];
-        changed.clear();
-        ended.clear();
+      while (changedOwners.size + endedOwners.size > 0) {
+        const [changedSet, endedSet] = [new Set(changedOwners), new Set(endedOwners)];
+        changedOwners.clear();
+        endedOwners.clear();
         // `waiting` is in arrival order. Requests that are still blocked are skipped, because checking them is
         // expensive.
-        for (const request of [...waiting].filter((each) => isConcerned(each, altered, gone))) {
+        for (const request of [...waiting].filter((each) => needsRetry(each, changedSet, endedSet))) {
           if (!request.settled && !attempt(request)) resolveDeadlock(request);
         }
       }
@@ -138,35 +138,35 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
     }
   }
 
-  function resolveDeadlock(request: Waiting<R, C>): void {
+  function resolveDeadlock(request: WaitingRequest<R, C>): void {
     breakCycle(request, {
       retry(other) {
-        const theirs = [...waiting].find((each) => each === other);
-        if (theirs !== undefined && !attempt(theirs)) changed.add(theirs.owner);
+        const otherRequest = [...waiting].find((each) => each === other);
+        if (otherRequest !== undefined && !attempt(otherRequest)) changedOwners.add(otherRequest.owner);
       },
       abort: (owner) => abort(owner, 'the transaction was chosen to end a deadlock'),
     });
   }
 
-  function abort(owner: Owner, why: string): void {
-    const error = aborted(`Too much contention on these documents. Please try again: ${why}`);
+  function abort(owner: Owner, reason: string): void {
+    const error = abortedError(`Too much contention on these documents. Please try again: ${reason}`);
     owner.onAbort(error);
     release(owner, error);
   }
 
   /** Fails the waiting request if it times out or the client cancels the call. */
-  function limitWait(request: Waiting<R, C>, signal: AbortSignal | undefined): Cancel {
-    const leave = (): void => {
-      settle(request, () => request.reject(cancelled()));
+  function limitWait(request: WaitingRequest<R, C>, signal: AbortSignal | undefined): Cancel {
+    const cancelWait = (): void => {
+      settle(request, () => request.reject(cancelledError()));
       drain();
     };
     const cancelTimer = clock.after(LOCK_WAIT_MS, () =>
       abort(request.owner, `a lock was not free for ${LOCK_WAIT_MS} ms`),
     );
-    signal?.addEventListener('abort', leave);
+    signal?.addEventListener('abort', cancelWait);
     return () => {
       cancelTimer();
-      signal?.removeEventListener('abort', leave);
+      signal?.removeEventListener('abort', cancelWait);
     };
   }
 
@@ -180,14 +180,14 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
       requests: new Set(),
       hasHeld: false,
     }),
-    request<T>(owner: Owner, wanted: Attempt<R, C, T>, signal?: AbortSignal) {
-      if (signal?.aborted === true) return Promise.reject<T>(cancelled());
+    request<T>(owner: Owner, lockAttempt: Attempt<R, C, T>, signal?: AbortSignal) {
+      if (signal?.aborted === true) return Promise.reject<T>(cancelledError());
       return new Promise<T>((resolve, reject) => {
-        const request: Waiting<R, C> = {
-          number: ++numbers,
+        const request: WaitingRequest<R, C> = {
+          number: ++lastRequestNumber,
           owner,
-          isChange: wanted.isLast === true || owner.isExclusive,
-          attempt: wanted,
+          isChange: lockAttempt.isLast === true || owner.isExclusive,
+          attempt: lockAttempt,
           documents: [],
           changes: [],
           holders: new Set(),
@@ -207,7 +207,7 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
       });
     },
     release,
-    refuseWaiting(error) {
+    rejectWaiting(error) {
       for (const request of waiting) settle(request, () => request.reject(error));
     },
     held: () => queues.held(),
@@ -215,27 +215,27 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
   };
 }
 
-const aborted = (message: string): Error => new StatusError(status.ABORTED, message);
-const cancelled = (): Error =>
+const abortedError = (message: string): Error => new StatusError(status.ABORTED, message);
+const cancelledError = (): Error =>
   new StatusError(status.CANCELLED, 'the call was cancelled while it waited for a lock');
 
 /**
  * Returns true if the request may now be able to run or to move in a queue. Also removes ended owners from the
  * request's blockers.
  */
-function isConcerned(request: Request, altered: ReadonlySet<Owner>, gone: ReadonlySet<Owner>): boolean {
+function needsRetry(request: Request, changedSet: ReadonlySet<Owner>, endedSet: ReadonlySet<Owner>): boolean {
   const { owner, holders, ahead } = request;
-  let [wasHeldUp, wasBehind] = [false, false];
-  for (const each of gone) {
-    wasHeldUp = holders.delete(each) || wasHeldUp;
+  let [hasHolderEnded, hasOwnerAheadEnded] = [false, false];
+  for (const each of endedSet) {
+    hasHolderEnded = holders.delete(each) || hasHolderEnded;
     // If an owner ahead has ended, another owner may now be the nearest ahead in the queue.
-    wasBehind = ahead.delete(each) || wasBehind;
+    hasOwnerAheadEnded = ahead.delete(each) || hasOwnerAheadEnded;
   }
-  if (wasBehind || altered.has(owner) || intersects(ahead, altered)) return true;
-  return wasHeldUp && !isBlocked(request);
+  if (hasOwnerAheadEnded || changedSet.has(owner) || intersects(ahead, changedSet)) return true;
+  return hasHolderEnded && !isBlocked(request);
 }
 
-function intersects<T>(some: ReadonlySet<T>, others: ReadonlySet<T>): boolean {
-  for (const one of some) if (others.has(one)) return true;
+function intersects<T>(left: ReadonlySet<T>, right: ReadonlySet<T>): boolean {
+  for (const item of left) if (right.has(item)) return true;
   return false;
 }

@@ -2,7 +2,7 @@
  * Read-only access to the committed documents of all databases, for inspection by a person. It takes no locks, uses no
  * read time, and does not count as a call for fault injection.
  */
-import { firstOf } from '../first-of.ts';
+import { takeFirstSorted } from '../first-of.ts';
 import type { Database } from './database.ts';
 import type { Doc } from './doc.ts';
 import { idOf } from './names.ts';
@@ -37,7 +37,7 @@ export type FirestoreLook = Readonly<{
   document(database: string, path: string, id: string): DocumentLook | undefined;
 }>;
 
-export function firestoreLook(databases: ReadonlyMap<string, Database>): FirestoreLook {
+export function createFirestoreInspector(databases: ReadonlyMap<string, Database>): FirestoreLook {
   return {
     collections: () =>
       [...databases].flatMap(([database, each]) => {
@@ -48,35 +48,35 @@ export function firestoreLook(databases: ReadonlyMap<string, Database>): Firesto
       }),
     documents(database, path, limit, after = '') {
       const docs = databases.get(database)?.committed.collection(path) ?? [];
-      return firstOf(
-        after === '' ? docs : behind(docs, after),
+      return takeFirstSorted(
+        after === '' ? docs : documentsAfter(docs, after),
         limit,
-        (one, other) => idOf(one.name) < idOf(other.name),
-      ).map(lookOf);
+        (left, right) => idOf(left.name) < idOf(right.name),
+      ).map(toPlainDocument);
     },
     document(database, path, id) {
       const name = { full: `${database}/documents/${path}/${id}`, collection: path };
       const doc = databases.get(database)?.committed.get(name);
-      return doc && lookOf(doc);
+      return doc && toPlainDocument(doc);
     },
   };
 }
 
-const lookOf = (doc: Doc): DocumentLook => ({
+const toPlainDocument = (doc: Doc): DocumentLook => ({
   id: idOf(doc.name),
-  fields: plainFields(doc.fields),
+  fields: toPlainFields(doc.fields),
   createdMs: doc.createTime / 1_000,
   updatedMs: doc.updateTime / 1_000,
 });
 
-function* behind(docs: Iterable<Doc>, after: string): Iterable<Doc> {
+function* documentsAfter(docs: Iterable<Doc>, after: string): Iterable<Doc> {
   for (const doc of docs) if (idOf(doc.name) > after) yield doc;
 }
 
-const plainFields = (fields: Fields): Readonly<Record<string, unknown>> =>
-  Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, plain(value)]));
+const toPlainFields = (fields: Fields): Readonly<Record<string, unknown>> =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, toPlainValue(value)]));
 
-function plain(value: Value): unknown {
+function toPlainValue(value: Value): unknown {
   switch (value.valueType) {
     case 'nullValue':
       return null;
@@ -99,8 +99,8 @@ function plain(value: Value): unknown {
     case 'geoPointValue':
       return { ...value.geoPointValue };
     case 'arrayValue':
-      return value.arrayValue.values.map(plain);
+      return value.arrayValue.values.map(toPlainValue);
     case 'mapValue':
-      return plainFields(value.mapValue.fields);
+      return toPlainFields(value.mapValue.fields);
   }
 }

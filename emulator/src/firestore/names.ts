@@ -91,10 +91,10 @@ function parsePath(full: string, database: string): readonly string[] {
   return segments;
 }
 
-function checkId(id: string, full: string, ofDocument = false): void {
+function checkId(id: string, full: string, isDocumentId = false): void {
   if (id === '') throw invalidArgument(`"${full}" has an empty segment`);
   if (id === '.' || id === '..') throw invalidArgument(`"${full}": an ID may not be "${id}"`);
-  if (isReserved(id) && !(ofDocument && numericId(id) !== undefined))
+  if (isReserved(id) && !(isDocumentId && numericId(id) !== undefined))
     throw invalidArgument(`"${full}": the ID "${id}" matches the reserved pattern __.*__`);
   if (id.length * 3 > MAX_ID_BYTES && Buffer.byteLength(id) > MAX_ID_BYTES) {
     throw invalidArgument(`"${full.slice(0, 80)}…": an ID is longer than ${MAX_ID_BYTES} bytes`);

@@ -60,23 +60,23 @@ export function parseNearest(wire: WireNearest): Nearest {
 }
 
 /** Returns the documents nearest first, with their distances if requested. Ties keep their input order. */
-export function nearestOf(docs: readonly Doc[], nearest: Nearest): readonly Doc[] {
+export function findNearest(docs: readonly Doc[], nearest: Nearest): readonly Doc[] {
   const { path, vector, limit, threshold, resultField } = nearest;
-  const distance = MEASURES[nearest.measure];
+  const measureDistance = MEASURES[nearest.measure];
   // A larger dot product means more similar vectors, so its order is reversed.
   const sign = nearest.measure === 'DOT_PRODUCT' ? -1 : 1;
-  const found: Readonly<{ doc: Doc; at: number }>[] = [];
+  const candidates: Readonly<{ doc: Doc; at: number }>[] = [];
   for (const doc of docs) {
     const value = fieldOf(doc, path);
-    const own = value === undefined ? undefined : vectorOf(value);
-    if (own === undefined || own.length !== vector.length) continue;
-    const at = distance(own.map(numberOf), vector);
+    const docVector = value === undefined ? undefined : vectorOf(value);
+    if (docVector === undefined || docVector.length !== vector.length) continue;
+    const at = measureDistance(docVector.map(numberOf), vector);
     if (Number.isNaN(at)) continue;
     if (threshold !== undefined && at * sign > threshold * sign) continue;
-    found.push({ doc, at });
+    candidates.push({ doc, at });
   }
-  found.sort((a, b) => (a.at - b.at) * sign);
-  return found.slice(0, limit).map(({ doc, at }) => {
+  candidates.sort((a, b) => (a.at - b.at) * sign);
+  return candidates.slice(0, limit).map(({ doc, at }) => {
     if (resultField === undefined) return doc;
     const value: Value = { valueType: 'doubleValue', doubleValue: at };
     return { ...doc, fields: setField(doc.fields, resultField, value) };

@@ -6,7 +6,7 @@ import { invalidArgument } from '../edge/status.ts';
 import { compareValues, equalValues, rankOf } from './order.ts';
 import type { Value } from './values.ts';
 
-export type Test = Readonly<{
+export type FieldPredicate = Readonly<{
   operator: string;
   holds(value: Value): boolean;
   isInequality: boolean;
@@ -21,73 +21,77 @@ const isNaNValue = (value: Value): boolean =>
   value.valueType === 'doubleValue' && Number.isNaN(value.doubleValue);
 
 /** Throws INVALID_ARGUMENT if the operator is unknown or the operand is invalid for it. */
-export function parseOperator(operator: string | number, operand: Value, where: string): Test {
-  const test = (holds: Test['holds'], isInequality = false, alternatives = 1): Test => ({
+export function parseOperator(operator: string | number, operand: Value, location: string): FieldPredicate {
+  const toPredicate = (
+    holds: FieldPredicate['holds'],
+    isInequality = false,
+    alternatives = 1,
+  ): FieldPredicate => ({
     operator: String(operator),
     holds,
     isInequality,
     alternatives,
   });
   const rank = rankOf(operand);
-  const range = (fits: (order: number) => boolean): Test =>
+  const rangePredicate = (acceptsOrder: (order: number) => boolean): FieldPredicate =>
     // NaN sorts before all numbers but matches no numeric range.
-    test(
+    toPredicate(
       (value) =>
         rankOf(value) === rank &&
         !isNaNValue(value) &&
-        canBeFound(operand) &&
-        fits(compareValues(value, operand)),
+        isMatchable(operand) &&
+        acceptsOrder(compareValues(value, operand)),
       true,
     );
-  const isEqual = (value: Value): boolean => canBeFound(operand) && equalValues(value, operand);
+  const isEqual = (value: Value): boolean => isMatchable(operand) && equalValues(value, operand);
 
   switch (operator) {
     case 'LESS_THAN':
-      return range((order) => order < 0);
+      return rangePredicate((order) => order < 0);
     case 'LESS_THAN_OR_EQUAL':
-      return range((order) => order <= 0);
+      return rangePredicate((order) => order <= 0);
     case 'GREATER_THAN':
-      return range((order) => order > 0);
+      return rangePredicate((order) => order > 0);
     case 'GREATER_THAN_OR_EQUAL':
-      return range((order) => order >= 0);
+      return rangePredicate((order) => order >= 0);
     case 'EQUAL':
-      return test(isEqual);
+      return toPredicate(isEqual);
     case 'NOT_EQUAL':
-      return test((value) => !isNull(operand) && !isNull(value) && !isEqual(value), true);
+      return toPredicate((value) => !isNull(operand) && !isNull(value) && !isEqual(value), true);
     case 'IN': {
-      const list = listOf(operand, operator, where);
-      const found = list.filter(canBeFound);
-      return test((value) => isOneOf(value, found), false, list.length);
+      const list = listOf(operand, operator, location);
+      const matchableValues = list.filter(isMatchable);
+      return toPredicate((value) => isOneOf(value, matchableValues), false, list.length);
     }
     case 'NOT_IN': {
-      const list = listOf(operand, operator, where);
+      const list = listOf(operand, operator, location);
       if (list.length > MAX_NOT_IN) {
         throw invalidArgument(
-          `NOT_IN on ${where} has ${list.length} values; at most ${MAX_NOT_IN} are allowed`,
+          `NOT_IN on ${location} has ${list.length} values; at most ${MAX_NOT_IN} are allowed`,
         );
       }
       const hasNull = list.some(isNull);
-      const found = list.filter(canBeFound);
-      return test((value) => !hasNull && !isNull(value) && !isOneOf(value, found), true);
+      const matchableValues = list.filter(isMatchable);
+      return toPredicate((value) => !hasNull && !isNull(value) && !isOneOf(value, matchableValues), true);
     }
     case 'ARRAY_CONTAINS':
-      return test((value) => elementsOf(value).some(isEqual));
+      return toPredicate((value) => elementsOf(value).some(isEqual));
     case 'ARRAY_CONTAINS_ANY': {
-      const list = listOf(operand, operator, where);
-      const found = list.filter(canBeFound);
-      return test(
-        (value) => elementsOf(value).some((element) => isOneOf(element, found)),
+      const list = listOf(operand, operator, location);
+      const matchableValues = list.filter(isMatchable);
+      return toPredicate(
+        (value) => elementsOf(value).some((element) => isOneOf(element, matchableValues)),
         false,
         list.length,
       );
     }
     default:
-      throw invalidArgument(`the filter operator ${operator} on ${where} is not known`);
+      throw invalidArgument(`the filter operator ${operator} on ${location} is not known`);
   }
 }
 
-export function parseUnaryOperator(operator: string | number, where: string): Test {
-  const test = (holds: Test['holds'], isInequality: boolean): Test => ({
+export function parseUnaryOperator(operator: string | number, location: string): FieldPredicate {
+  const toPredicate = (holds: FieldPredicate['holds'], isInequality: boolean): FieldPredicate => ({
     operator: String(operator),
     holds,
     isInequality,
@@ -95,15 +99,15 @@ export function parseUnaryOperator(operator: string | number, where: string): Te
   });
   switch (operator) {
     case 'IS_NULL':
-      return test(isNull, false);
+      return toPredicate(isNull, false);
     case 'IS_NAN':
-      return test(isNaNValue, false);
+      return toPredicate(isNaNValue, false);
     case 'IS_NOT_NULL':
-      return test((value) => !isNull(value), true);
+      return toPredicate((value) => !isNull(value), true);
     case 'IS_NOT_NAN':
-      return test((value) => !isNull(value) && !isNaNValue(value), true);
+      return toPredicate((value) => !isNull(value) && !isNaNValue(value), true);
     default:
-      throw invalidArgument(`the unary operator ${operator} on ${where} is not known`);
+      throw invalidArgument(`the unary operator ${operator} on ${location} is not known`);
   }
 }
 
@@ -111,7 +115,7 @@ export function parseUnaryOperator(operator: string | number, where: string): Te
  * A null or NaN operand matches nothing, not even itself. Only the unary operators match these values. Nested inside
  * another value, they compare as equal.
  */
-const canBeFound = (value: Value): boolean => !isNull(value) && !isNaNValue(value);
+const isMatchable = (value: Value): boolean => !isNull(value) && !isNaNValue(value);
 
 const isOneOf = (value: Value, list: readonly Value[]): boolean =>
   list.some((candidate) => equalValues(candidate, value));
@@ -119,9 +123,9 @@ const isOneOf = (value: Value, list: readonly Value[]): boolean =>
 const elementsOf = (value: Value): readonly Value[] =>
   value.valueType === 'arrayValue' ? value.arrayValue.values : [];
 
-function listOf(operand: Value, operator: string, where: string): readonly Value[] {
+function listOf(operand: Value, operator: string, location: string): readonly Value[] {
   const values = elementsOf(operand);
   if (values.length === 0)
-    throw invalidArgument(`${operator} on ${where} needs a list of at least one value`);
+    throw invalidArgument(`${operator} on ${location} needs a list of at least one value`);
   return values;
 }

@@ -154,14 +154,14 @@ function compareMaps(a: Value, b: Value): number {
 
 function compareFields(a: Fields, b: Fields): number {
   const names = Object.keys(a).sort(compareStrings);
-  const others = Object.keys(b).sort(compareStrings);
+  const otherNames = Object.keys(b).sort(compareStrings);
   for (const [i, name] of names.entries()) {
-    const other = others[i];
+    const other = otherNames[i];
     const x = a[name];
     const y = other === undefined ? undefined : b[other];
     if (other === undefined || x === undefined || y === undefined) return 1;
     const order = compareStrings(name, other) || compareValues(x, y);
     if (order !== 0) return order;
   }
-  return names.length - others.length;
+  return names.length - otherNames.length;
 }

@@ -26,12 +26,12 @@ export function parseToken(request: Page): unknown {
 }
 
 /**
- * Returns the page size, capped at `most`. A size of 0 selects the default. Throws INVALID_ARGUMENT for a negative
+ * Returns the page size, capped at `maxSize`. A size of 0 selects the default. Throws INVALID_ARGUMENT for a negative
  * size.
  */
-export function parsePageSize({ pageSize }: Page, most: number): number {
+export function parsePageSize({ pageSize }: Page, maxSize: number): number {
   if (pageSize < 0) throw invalidArgument(`page_size is ${pageSize}; it may not be negative`);
-  return pageSize === 0 ? most : Math.min(pageSize, most);
+  return pageSize === 0 ? maxSize : Math.min(pageSize, maxSize);
 }
 
 export const toToken = (request: Page, position: unknown): string =>
@@ -42,12 +42,12 @@ export const toToken = (request: Page, position: unknown): string =>
  * may use a different transaction.
  */
 function digest(request: Page): string {
-  const asked = Object.entries(request).filter(([key]) => !CHANGING.has(key));
-  const text = JSON.stringify(asked.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const stableEntries = Object.entries(request).filter(([key]) => !PER_PAGE_FIELDS.has(key));
+  const text = JSON.stringify(stableEntries.sort(([a], [b]) => (a < b ? -1 : 1)));
   return createHash('sha256').update(text).digest('base64url').slice(0, 16);
 }
 
-const CHANGING: ReadonlySet<string> = new Set([
+const PER_PAGE_FIELDS: ReadonlySet<string> = new Set([
   'pageSize',
   'pageToken',
   'consistencySelector',

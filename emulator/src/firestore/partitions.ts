@@ -8,7 +8,7 @@ import { isName } from './field-path.ts';
 import { databaseOf } from './names.ts';
 import { parsePageSize, parseToken, toToken } from './pages.ts';
 import { readQuery } from './queries.ts';
-import { parseQuery, type Query, refuseNearest } from './query.ts';
+import { parseQuery, type Query, rejectVectorSearch } from './query.ts';
 import { type PartitionQueryRequest, parseSelector } from './requests.ts';
 
 /** A page size limit chosen for this emulator. */
@@ -27,27 +27,33 @@ export async function partitionQuery(
   if (count <= 0) throw invalidArgument(`partition_count is ${request.partitionCount}; it must be positive`);
   if (!request.structuredQuery) throw invalidArgument('PartitionQuery needs a structured_query');
   const query = parseQuery(request.structuredQuery, request.parent, database);
-  refuseNearest(query, 'PartitionQuery');
+  rejectVectorSearch(query, 'PartitionQuery');
   checkPartitionable(query);
   const size = parsePageSize(request, MAX_PARTITIONS);
   const from = Number(parseToken(request) ?? 0);
   const reading = readQuery(query, ({ docs }) => docs.map(({ name }) => name.full));
   const { result } = await databases(database).read(parseSelector(request), reading, signal);
-  const cuts = cutsOf(result, count);
+  const splitPoints = findSplitPoints(result, count);
   return {
-    partitions: cuts.slice(from, from + size).map((referenceValue) => ({
+    partitions: splitPoints.slice(from, from + size).map((referenceValue) => ({
       values: [{ valueType: 'referenceValue', referenceValue }],
       before: true,
     })),
-    nextPageToken: from + size < cuts.length ? toToken(request, from + size) : '',
+    nextPageToken: from + size < splitPoints.length ? toToken(request, from + size) : '',
   };
 }
 
 function checkPartitionable({ scope, filter, orders, start, end, offset, limit }: Query): void {
   const [order] = orders;
   const isByName = orders.length === 1 && order !== undefined && isName(order.path) && order.sign === 1;
-  const isBare = filter === undefined && start === undefined && end === undefined;
-  if (scope.allDescendants && isByName && isBare && offset === 0 && limit === Number.POSITIVE_INFINITY) {
+  const isUnfiltered = filter === undefined && start === undefined && end === undefined;
+  if (
+    scope.allDescendants &&
+    isByName &&
+    isUnfiltered &&
+    offset === 0 &&
+    limit === Number.POSITIVE_INFINITY
+  ) {
     return;
   }
   throw invalidArgument(
@@ -59,9 +65,10 @@ function checkPartitionable({ scope, filter, orders, start, end, offset, limit }
  * Returns the first document name of every partition except the first. Returns fewer names if there are too few
  * documents.
  */
-function cutsOf(names: readonly string[], count: number): readonly string[] {
-  const parts = Math.min(count + 1, names.length);
-  const cuts: string[] = [];
-  for (let i = 1; i < parts; i++) cuts.push(names[Math.floor((i * names.length) / parts)] ?? '');
-  return cuts;
+function findSplitPoints(names: readonly string[], count: number): readonly string[] {
+  const partitionCount = Math.min(count + 1, names.length);
+  const splitPoints: string[] = [];
+  for (let i = 1; i < partitionCount; i++)
+    splitPoints.push(names[Math.floor((i * names.length) / partitionCount)] ?? '');
+  return splitPoints;
 }

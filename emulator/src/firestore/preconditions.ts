@@ -21,7 +21,7 @@ export type Precondition =
  * The service rejects an update time that is one hour in the future (per the Python client's system tests). The
  * one-minute limit is chosen for this emulator.
  */
-const MOST_AHEAD: Microseconds = 60_000_000;
+const MAX_FUTURE_MICROSECONDS: Microseconds = 60_000_000;
 
 export function parsePrecondition(wire: WirePrecondition): Precondition | undefined {
   if (wire === null || wire.conditionType === undefined) return undefined;
@@ -41,7 +41,7 @@ export function checkPrecondition(
   if (precondition === undefined) return;
   if (precondition.kind === 'updateTime') {
     if (doc?.updateTime === precondition.updateTime) return;
-    if (precondition.updateTime > now + MOST_AHEAD)
+    if (precondition.updateTime > now + MAX_FUTURE_MICROSECONDS)
       throw invalidArgument(`current_document.update_time is in the future: ${name}`);
     throw new StatusError(
       status.FAILED_PRECONDITION,

@@ -3,16 +3,16 @@
  * range, so the result cannot change before the commit.
  */
 import { invalidArgument } from '../edge/status.ts';
-import { aggregate, inIndexOrder, parseAggregations, withAggregated } from './aggregations.ts';
+import { aggregate, inIndexOrder, parseAggregations, requireAggregatedFields } from './aggregations.ts';
 import type { Database } from './database.ts';
 import { explainMetrics } from './explain.ts';
-import { NAME } from './field-path.ts';
+import { NAME_FIELD } from './field-path.ts';
 import type { IndexChecks } from './index-check.ts';
 import { databaseOf } from './names.ts';
-import { parseQuery, type Query, refuseNearest } from './query.ts';
+import { parseQuery, type Query, rejectVectorSearch } from './query.ts';
 import { type QueryResult, rangeOf, runQuery } from './query-run.ts';
 import { withTransaction } from './reads.ts';
-import type { Reading } from './reading.ts';
+import type { ReadOperation } from './reading.ts';
 import {
   parseSelector,
   type RunAggregationQueryRequest,
@@ -21,78 +21,82 @@ import {
 } from './requests.ts';
 import { toWire } from './time.ts';
 
-type DatabaseNamed = (name: string) => Database;
+type GetDatabase = (name: string) => Database;
 
 export const runQueryMethod =
-  (checks: IndexChecks) =>
-  async (databases: DatabaseNamed, request: RunQueryRequest, signal: AbortSignal) => {
+  (checks: IndexChecks) => async (databases: GetDatabase, request: RunQueryRequest, signal: AbortSignal) => {
     const database = databaseOf(request.parent);
     if (request.structuredQuery === undefined) throw invalidArgument('RunQuery needs a structured_query');
     const query = parseQuery(request.structuredQuery, request.parent, database);
     const plans = checks(database)(query, request.structuredQuery.where);
     const { explainOptions } = request;
     if (explainOptions?.analyze === false) return [{ explainMetrics: explainMetrics(plans(), undefined) }];
-    const begunAt = performance.now();
+    const startedAt = performance.now();
     const reading = readQuery(query, ({ docs, skipped }) => ({ docs, skipped }));
     const read = await databases(database).read(parseSelector(request), reading, signal);
     const readTime = toWire(read.readTime);
     const { docs, skipped } = read.result;
-    const answers = docs.map((doc, i) => ({
+    const documentResponses = docs.map((doc, i) => ({
       document: toWireDocument(doc, query.select),
       readTime,
       ...(i === 0 && skipped > 0 ? { skippedResults: skipped } : {}),
     }));
-    const all = withTransaction(answers, { readTime, skippedResults: skipped }, read.began);
-    if (!explainOptions) return all;
-    const milliseconds = performance.now() - begunAt;
-    const executed = {
+    const responses = withTransaction(documentResponses, { readTime, skippedResults: skipped }, read.began);
+    if (!explainOptions) return responses;
+    const milliseconds = performance.now() - startedAt;
+    const executionStats = {
       resultsReturned: docs.length,
       read: docs.length + skipped,
       isAggregation: false,
       milliseconds,
     };
-    return [...all, { readTime, explainMetrics: explainMetrics(plans(), executed) }];
+    return [...responses, { readTime, explainMetrics: explainMetrics(plans(), executionStats) }];
   };
 
 export const runAggregationQuery =
   (checks: IndexChecks) =>
-  async (databases: DatabaseNamed, request: RunAggregationQueryRequest, signal: AbortSignal) => {
+  async (databases: GetDatabase, request: RunAggregationQueryRequest, signal: AbortSignal) => {
     const database = databaseOf(request.parent);
-    const asked = request.structuredAggregationQuery;
-    if (!asked?.structuredQuery) {
+    const aggregationQuery = request.structuredAggregationQuery;
+    if (!aggregationQuery?.structuredQuery) {
       throw invalidArgument(
         'RunAggregationQuery needs a structured_aggregation_query with a structured_query',
       );
     }
-    const aggregations = parseAggregations(asked.aggregations);
-    const parsed = parseQuery(asked.structuredQuery, request.parent, database);
-    refuseNearest(parsed, 'RunAggregationQuery');
-    const query = withAggregated(parsed, aggregations);
-    const aggregated = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
-    const plans = checks(database)(query, asked.structuredQuery.where, aggregated);
+    const aggregations = parseAggregations(aggregationQuery.aggregations);
+    const parsed = parseQuery(aggregationQuery.structuredQuery, request.parent, database);
+    rejectVectorSearch(parsed, 'RunAggregationQuery');
+    const query = requireAggregatedFields(parsed, aggregations);
+    const aggregatedFields = aggregations.flatMap(({ field }) => (field === undefined ? [] : [field]));
+    const plans = checks(database)(query, aggregationQuery.structuredQuery.where, aggregatedFields);
     const { explainOptions } = request;
     if (explainOptions?.analyze === false) return [{ explainMetrics: explainMetrics(plans(), undefined) }];
-    const begunAt = performance.now();
-    const isByName = asked.structuredQuery.orderBy.some(({ field }) => field?.fieldPath === NAME);
-    const reading = readQuery(isByName ? query : inIndexOrder(query, aggregated), ({ docs, skipped }) => ({
-      aggregateFields: aggregate(aggregations, docs),
-      entries: docs.length + skipped,
-    }));
+    const startedAt = performance.now();
+    const isByName = aggregationQuery.structuredQuery.orderBy.some(
+      ({ field }) => field?.fieldPath === NAME_FIELD,
+    );
+    const reading = readQuery(
+      isByName ? query : inIndexOrder(query, aggregatedFields),
+      ({ docs, skipped }) => ({
+        aggregateFields: aggregate(aggregations, docs),
+        entries: docs.length + skipped,
+      }),
+    );
     const read = await databases(database).read(parseSelector(request), reading, signal);
     const { aggregateFields, entries } = read.result;
     const readTime = toWire(read.readTime);
-    const all = withTransaction([{ result: { aggregateFields }, readTime }], {}, read.began);
-    if (!explainOptions) return all;
-    const milliseconds = performance.now() - begunAt;
-    const executed = { resultsReturned: 1, read: entries, isAggregation: true, milliseconds };
-    return [...all, { readTime, explainMetrics: explainMetrics(plans(), executed) }];
+    const responses = withTransaction([{ result: { aggregateFields }, readTime }], {}, read.began);
+    if (!explainOptions) return responses;
+    const milliseconds = performance.now() - startedAt;
+    const executionStats = { resultsReturned: 1, read: entries, isAggregation: true, milliseconds };
+    return [...responses, { readTime, explainMetrics: explainMetrics(plans(), executionStats) }];
   };
 
 /**
  * Creates a read that runs the query and locks its results. `resultOf` converts the query result into the value to
  * return.
  */
-export const readQuery = <T>(query: Query, resultOf: (found: QueryResult) => T): Reading<T> => ({
+export const readQuery = <T>(query: Query, resultOf: (found: QueryResult) => T): ReadOperation<T> => ({
   range: rangeOf(query),
   look(view) {
     const found = runQuery(view, query);

@@ -12,7 +12,7 @@ import { documents, type View } from './documents.ts';
 import { parseDocument } from './names.ts';
 import { readQuery } from './queries.ts';
 import { parseQuery, type WireQuery } from './query.ts';
-import { overlap, rangeOf, runQuery, stretchesOf } from './query-run.ts';
+import { overlap, rangeOf, runQuery, indexRangesOf } from './query-run.ts';
 import { IDLE_MS } from './transactions.ts';
 import { arrayOf, fieldsOf, type Value } from './values.ts';
 
@@ -111,7 +111,7 @@ describe('a query', () => {
           const found = (view: View) => parsed.map((each) => runQuery(view, each).docs);
           const scanned = () => found({ ...store, ordered: () => undefined });
           const [snapshot, before] = [store.snapshot(), scanned()];
-          const stretches = parsed.flatMap((each) => stretchesOf(store, each));
+          const stretches = parsed.flatMap((each) => indexRangesOf(store, each));
           // Twice, so that documents change again at a later stage of the build.
           for (const { i, n, m } of [
             ...changes,

@@ -8,12 +8,12 @@
  */
 import { type Change, type Doc, fieldOf } from './doc.ts';
 import { groupPath, type View } from './documents.ts';
-import { compareEntries, type Entry, entryIn, type Order } from './entries.ts';
-import { formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
+import { compareEntries, type Entry, indexEntryOf, type Order } from './entries.ts';
+import { formatFieldPath, isName, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import { type Constraints, UNCONSTRAINED } from './filters.ts';
 import { type Index, MAX_INDEXES } from './indexes.ts';
 import { compareValues } from './order.ts';
-import { nearestOf } from './nearest.ts';
+import { findNearest } from './nearest.ts';
 import type { Cursor, Query, Scope } from './query.ts';
 import type { Value } from './values.ts';
 
@@ -35,14 +35,14 @@ export type QueryRange = Readonly<{
 }>;
 
 export function runQuery(view: View, query: Query): QueryResult {
-  const wanted = query.offset + query.limit;
-  const found = stretchesOf(view, query).map((stretch) => walk(stretch, query, wanted));
-  const entries = (found.length === 0 ? sorted(view, query) : union(found, query)).slice(0, wanted);
-  const last = entries.length === wanted ? entries.at(-1) : undefined;
-  const isBounded = entries.length === wanted;
+  const maxEntries = query.offset + query.limit;
+  const found = indexRangesOf(view, query).map((indexRange) => readIndexRange(indexRange, query, maxEntries));
+  const entries = (found.length === 0 ? scanAndSort(view, query) : union(found, query)).slice(0, maxEntries);
+  const last = entries.length === maxEntries ? entries.at(-1) : undefined;
+  const isBounded = entries.length === maxEntries;
   const docs = entries.slice(query.offset).map(({ doc }) => doc);
   return {
-    docs: query.nearest === undefined ? docs : nearestOf(docs, query.nearest),
+    docs: query.nearest === undefined ? docs : findNearest(docs, query.nearest),
     skipped: Math.min(query.offset, entries.length),
     range: {
       query,
@@ -81,11 +81,13 @@ function scopesOverlap(a: Scope, b: Scope): boolean {
 }
 
 function documentsIn(view: View, scope: Scope): Iterable<Doc> {
-  return isWhole(scope) ? view.collection(pathOf(scope)) : scattered(view, scope);
+  return isEntireCollectionOrGroup(scope)
+    ? view.collection(pathOf(scope))
+    : documentsAcrossCollections(view, scope);
 }
 
 /** Whether the scope is exactly one entire collection or one entire collection group. */
-const isWhole = (scope: Scope): boolean =>
+const isEntireCollectionOrGroup = (scope: Scope): boolean =>
   isOneCollection(scope) || (scope.collectionId !== '' && scope.parent === '');
 
 const pathOf = (scope: Scope): string =>
@@ -97,7 +99,7 @@ export const isOneCollection = ({ collectionId, allDescendants }: Scope): boolea
 export const collectionOf = ({ parent, collectionId }: Scope): string =>
   parent === '' ? collectionId : `${parent}/${collectionId}`;
 
-function* scattered(view: View, scope: Scope): Iterable<Doc> {
+function* documentsAcrossCollections(view: View, scope: Scope): Iterable<Doc> {
   for (const path of view.collections()) if (isPathInScope(path, scope)) yield* view.collection(path);
 }
 
@@ -114,7 +116,7 @@ export function isPathInScope(path: string, { parent, collectionId, allDescendan
 /** Returns the document with its sort keys, or undefined if the query excludes the document. */
 function entryOf(doc: Doc, query: Query): Entry | undefined {
   if (query.filter?.matches(doc) === false) return undefined;
-  const entry = entryIn(query.orders, doc);
+  const entry = indexEntryOf(query.orders, doc);
   if (entry === undefined) return undefined;
   const { start, end } = query;
   if (start !== undefined && !isAfter(entry, start, query)) return undefined;
@@ -125,7 +127,7 @@ function entryOf(doc: Doc, query: Query): Entry | undefined {
 /** Whether the entry sorts after the cursor. `cursor.before` decides the result for an entry equal to the cursor. */
 function isAfter({ doc, keys }: Entry, cursor: Cursor, query: Query): boolean {
   for (const [i, value] of cursor.values.entries()) {
-    const key = keys[i] ?? fieldOf(doc, [NAME]);
+    const key = keys[i] ?? fieldOf(doc, [NAME_FIELD]);
     const order = key === undefined ? 0 : compareValues(key, value) * (query.orders[i]?.sign ?? 1);
     if (order !== 0) return order > 0;
     if (i >= keys.length) break;
@@ -133,7 +135,7 @@ function isAfter({ doc, keys }: Entry, cursor: Cursor, query: Query): boolean {
   return cursor.before;
 }
 
-function sorted(view: View, query: Query): readonly Entry[] {
+function scanAndSort(view: View, query: Query): readonly Entry[] {
   const entries: Entry[] = [];
   for (const doc of documentsIn(view, query.scope)) {
     const entry = entryOf(doc, query);
@@ -143,22 +145,22 @@ function sorted(view: View, query: Query): readonly Entry[] {
 }
 
 /** A contiguous part of an index, given by the values of the leading fields and the bounds on the next field. */
-type Stretch = Readonly<{ index: Index; equal: readonly Value[]; bounds: Constraints['bounds'] }>;
+type IndexRange = Readonly<{ index: Index; equal: readonly Value[]; bounds: Constraints['bounds'] }>;
 
 /** Returns the parts of indexes that the query reads, or an empty list if the query scans. */
-export function stretchesOf(view: View, query: Query): readonly Stretch[] {
+export function indexRangesOf(view: View, query: Query): readonly IndexRange[] {
   const { scope, filter, orders, limit } = query;
-  if (!isWhole(scope)) return [];
-  const first = formatFieldPath(orders[0]?.path ?? [NAME]);
+  if (!isEntireCollectionOrGroup(scope)) return [];
+  const firstOrderPath = formatFieldPath(orders[0]?.path ?? [NAME_FIELD]);
   const planOf = (constraints: Constraints) => {
     const prefix = prefixOf(constraints);
     return {
       fields: [...prefix.map(([order]) => order), ...orders],
       equal: prefix.map(([, value]) => value),
-      bounds: constraints.bounds.filter(({ path }) => path === first),
+      bounds: constraints.bounds.filter(({ path }) => path === firstOrderPath),
     };
   };
-  const narrows = ({ equal, bounds }: Omit<Stretch, 'index'>): boolean => equal.length + bounds.length > 0;
+  const narrows = ({ equal, bounds }: Omit<IndexRange, 'index'>): boolean => equal.length + bounds.length > 0;
   let plans = (filter?.branches() ?? [UNCONSTRAINED]).map(planOf);
   // If the branches need more indexes than the cache holds, every run would rebuild them all.
   if (
@@ -192,10 +194,10 @@ function union(found: readonly (readonly Entry[])[], { orders }: Query): readonl
   return all.filter(({ doc }, i) => doc !== all[i - 1]?.doc);
 }
 
-function walk({ index, equal, bounds }: Stretch, query: Query, count: number): readonly Entry[] {
+function readIndexRange({ index, equal, bounds }: IndexRange, query: Query, count: number): readonly Entry[] {
   const { filter, orders, start, end } = query;
-  const [{ path, sign } = { path: [NAME], sign: 1 }] = orders;
-  const inOwnOrder = ({ doc, keys }: Entry): Entry => ({ doc, keys: keys.slice(equal.length) });
+  const [{ path, sign } = { path: [NAME_FIELD], sign: 1 }] = orders;
+  const stripEqualityKeys = ({ doc, keys }: Entry): Entry => ({ doc, keys: keys.slice(equal.length) });
   /**
    * Whether an index entry lies before (`side` is -1) or after (`side` is 1) the part of the index that contains all
    * matches.
@@ -210,21 +212,21 @@ function walk({ index, equal, bounds }: Stretch, query: Query, count: number): r
       if (key && bound.side * sign === side && compareValues(key, bound.value) * bound.side > 0) return true;
     }
     const cursor = side === 1 ? end : start;
-    return cursor !== undefined && isAfter(inOwnOrder(entry), cursor, query) === (side === 1);
+    return cursor !== undefined && isAfter(stripEqualityKeys(entry), cursor, query) === (side === 1);
   };
   const isOneRange = filter?.isRange === true && bounds.length === filter.bounds.length;
   const found: Entry[] = [];
   for (const entry of index.from((each) => isOutside(each, -1))) {
     if (found.length === count || isOutside(entry, 1)) break;
     if (filter?.matches(entry.doc) === false) continue;
-    if (isOneRange && count > 1) return adjacent(index, query, entry, count);
-    found.push(inOwnOrder(entry));
+    if (isOneRange && count > 1) return readAdjacentMatches(index, query, entry, count);
+    found.push(stripEqualityKeys(entry));
   }
   return found;
 }
 
 /** The matches of a range on the index's first field are adjacent, so a binary search for their end replaces a test of each. */
-function adjacent(index: Index, query: Query, first: Entry, count: number): readonly Entry[] {
+function readAdjacentMatches(index: Index, query: Query, first: Entry, count: number): readonly Entry[] {
   const isBefore = (entry: Entry): boolean => compareEntries(entry, first, query.orders) < 0;
   const [end] = index.from((entry) => isBefore(entry) || entryOf(entry.doc, query) !== undefined);
   const found: Entry[] = [];

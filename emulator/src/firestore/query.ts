@@ -4,7 +4,7 @@
  */
 import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { Order } from './entries.ts';
-import { type FieldPath, formatFieldPath, isName, NAME, parseFieldPath } from './field-path.ts';
+import { type FieldPath, formatFieldPath, isName, NAME_FIELD, parseFieldPath } from './field-path.ts';
 import { type Filter, parseFilter, type WireFilter } from './filters.ts';
 import { checkCollectionId, parseParent } from './names.ts';
 import { type Nearest, parseNearest, type WireNearest } from './nearest.ts';
@@ -70,7 +70,7 @@ export function parseQuery(wire: WireQuery, parent: string, database: string): Q
 }
 
 /** Throws INVALID_ARGUMENT if the query has a vector search. Called by methods that do not support vector search. */
-export function refuseNearest({ nearest }: Query, method: string): void {
+export function rejectVectorSearch({ nearest }: Query, method: string): void {
   if (nearest !== undefined) throw invalidArgument(`${method} does not take find_nearest`);
 }
 
@@ -91,34 +91,34 @@ function parseOrder({ field, direction }: WireQuery['orderBy'][number]): Order {
 }
 
 /** Appends the inequality fields sorted by name, then `__name__`. They use the direction of the last explicit order. */
-function completeOrders(asked: readonly Order[], filter: Filter | undefined): readonly Order[] {
-  const sign = asked.at(-1)?.sign ?? 1;
-  const known = new Set(asked.map(({ path }) => formatFieldPath(path)));
-  if (known.size < asked.length) throw invalidArgument('order_by names a field twice');
-  const added = new Map<string, Order>();
+function completeOrders(explicitOrders: readonly Order[], filter: Filter | undefined): readonly Order[] {
+  const sign = explicitOrders.at(-1)?.sign ?? 1;
+  const explicitPaths = new Set(explicitOrders.map(({ path }) => formatFieldPath(path)));
+  if (explicitPaths.size < explicitOrders.length) throw invalidArgument('order_by names a field twice');
+  const inequalityOrders = new Map<string, Order>();
   for (const path of filter?.inequalities ?? []) {
     const key = formatFieldPath(path);
-    if (!known.has(key) && !isName(path)) added.set(key, { path, sign });
+    if (!explicitPaths.has(key) && !isName(path)) inequalityOrders.set(key, { path, sign });
   }
-  const implied = [...added].sort(([a], [b]) => compareStrings(a, b)).map(([, order]) => order);
-  const last: readonly Order[] = known.has(NAME) ? [] : [{ path: [NAME], sign }];
-  const orders = [...asked, ...implied, ...last];
+  const implied = [...inequalityOrders].sort(([a], [b]) => compareStrings(a, b)).map(([, order]) => order);
+  const nameOrder: readonly Order[] = explicitPaths.has(NAME_FIELD) ? [] : [{ path: [NAME_FIELD], sign }];
+  const orders = [...explicitOrders, ...implied, ...nameOrder];
   if (orders.slice(0, -1).some(({ path }) => isName(path))) {
     throw invalidArgument('nothing may be ordered, or be under an inequality, after order_by __name__');
   }
   return orders;
 }
 
-function parseCursor(wire: WireCursor, orders: readonly Order[], where: string): Cursor | undefined {
+function parseCursor(wire: WireCursor, orders: readonly Order[], location: string): Cursor | undefined {
   if (wire === null) return undefined;
   if (wire.values.length > orders.length) {
-    throw invalidArgument(`${where} has ${wire.values.length} values for ${orders.length} orders`);
+    throw invalidArgument(`${location} has ${wire.values.length} values for ${orders.length} orders`);
   }
-  const values = wire.values.map((value, i) => checkValue(value, `${where}[${i}]`));
+  const values = wire.values.map((value, i) => checkValue(value, `${location}[${i}]`));
   for (const [i, value] of values.entries()) {
     const order = orders[i];
     if (order !== undefined && isName(order.path) && value.valueType !== 'referenceValue') {
-      throw invalidArgument(`${where}: the position in __name__ must be a reference to a document`);
+      throw invalidArgument(`${location}: the position in __name__ must be a reference to a document`);
     }
   }
   return { values, before: wire.before };
@@ -129,7 +129,7 @@ function parseSelect(wire: WireQuery['select']): readonly FieldPath[] | undefine
   return wire.fields.map((field) => parseField(field, 'select'));
 }
 
-function parseField(field: WireField, where: string): FieldPath {
-  if (field === null) throw invalidArgument(`${where} must name its field`);
+function parseField(field: WireField, location: string): FieldPath {
+  if (field === null) throw invalidArgument(`${location} must name its field`);
   return parseFieldPath(field.fieldPath);
 }

@@ -5,7 +5,7 @@ import type { Microseconds } from './time.ts';
 import type { TransactionOptions } from './transactions.ts';
 
 /** The consistency that a read requests. */
-export type Selector =
+export type ConsistencySelector =
   | Readonly<{ kind: 'strong' }>
   | Readonly<{ kind: 'transaction'; id: Uint8Array }>
   | Readonly<{ kind: 'newTransaction'; options: TransactionOptions }>
@@ -15,7 +15,7 @@ export type Selector =
  * A read operation. `look` returns the result for a view, and the documents and range that a read-write transaction
  * must lock.
  */
-export type Reading<T> = Readonly<{
+export type ReadOperation<T> = Readonly<{
   range?: QueryRange;
   look(view: View): Readonly<{ documents: readonly string[]; range?: QueryRange; result: T }>;
 }>;

@@ -15,13 +15,9 @@ import {
 } from './requests.ts';
 import { toWire } from './time.ts';
 
-type DatabaseNamed = (name: string) => Database;
+type GetDatabase = (name: string) => Database;
 
-export async function getDocument(
-  databases: DatabaseNamed,
-  request: GetDocumentRequest,
-  signal: AbortSignal,
-) {
+export async function getDocument(databases: GetDatabase, request: GetDocumentRequest, signal: AbortSignal) {
   const database = databaseOf(request.name);
   const mask = parseMask(request.mask);
   const names = [parseDocument(request.name, database)];
@@ -32,7 +28,7 @@ export async function getDocument(
 }
 
 export async function batchGetDocuments(
-  databases: DatabaseNamed,
+  databases: GetDatabase,
   request: BatchGetRequest,
   signal: AbortSignal,
 ) {
@@ -44,10 +40,10 @@ export async function batchGetDocuments(
   // The service guarantees no order but returns missing documents last, and the Python client's system tests rely on
   // that.
   const missingLast = read.result.toSorted((a, b) => Number(!a.doc) - Number(!b.doc));
-  const answers = missingLast.map(({ name, doc }) =>
+  const responses = missingLast.map(({ name, doc }) =>
     doc === undefined ? { missing: name.full, readTime } : { found: toWireDocument(doc, mask), readTime },
   );
-  return withTransaction(answers, { readTime }, read.began);
+  return withTransaction(responses, { readTime }, read.began);
 }
 
 type FoundDocument = Readonly<{ name: DocumentName; doc: Doc | undefined }>;
@@ -64,12 +60,12 @@ function readDocuments(names: readonly DocumentName[]) {
 
 /** Returns at least one response, and adds the ID of a new transaction to the first. */
 export function withTransaction<T extends object>(
-  answers: readonly T[],
-  empty: object,
-  began: Buffer | undefined,
+  responses: readonly T[],
+  emptyResponse: object,
+  newTransactionId: Buffer | undefined,
 ) {
-  const all: readonly object[] = answers.length === 0 ? [empty] : answers;
-  return all.map((answer, i) =>
-    i === 0 && began !== undefined ? { ...answer, transaction: began } : answer,
+  const nonEmptyResponses: readonly object[] = responses.length === 0 ? [emptyResponse] : responses;
+  return nonEmptyResponses.map((response, i) =>
+    i === 0 && newTransactionId !== undefined ? { ...response, transaction: newTransactionId } : response,
   );
 }

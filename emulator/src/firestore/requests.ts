@@ -8,7 +8,7 @@ import type { Doc } from './doc.ts';
 import type { WireExplain } from './explain.ts';
 import { type FieldPath, parseFieldPath, projectFields } from './field-path.ts';
 import type { WireQuery } from './query.ts';
-import type { Selector } from './reading.ts';
+import type { ConsistencySelector } from './reading.ts';
 import { fromWire, type Microseconds, toWire, type WireTimestamp } from './time.ts';
 import type { TransactionOptions } from './transactions.ts';
 import type { WireMask, WireWrite } from './writes.ts';
@@ -78,7 +78,7 @@ export type WireTarget = Readonly<{
 }>;
 export type Page = Readonly<{ pageSize: number; pageToken: string }>;
 
-export function parseSelector(request: Consistency): Selector {
+export function parseSelector(request: Consistency): ConsistencySelector {
   switch (request.consistencySelector) {
     case undefined:
       return { kind: 'strong' };

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { manualClock } from '../manual-clock.ts';
 import { startFirestore } from './index.ts';
-import { identicalFields } from './identical.ts';
+import { areFieldsIdentical } from './identical.ts';
 import { fields as readFields, saveFields } from './saved-values.ts';
 import { checkFields, type Value, type WireValue } from './values.ts';
 
@@ -72,7 +72,7 @@ test('fields of every type survive a JSON round trip exactly', () => {
     fc.property(fields, (given) => {
       const kept = checkFields(given as Record<string, WireValue>, 'fields');
       const json: unknown = JSON.parse(JSON.stringify(saveFields(kept)));
-      assert.ok(identicalFields(readFields(json, 'fields'), kept));
+      assert.ok(areFieldsIdentical(readFields(json, 'fields'), kept));
     }),
     { numRuns: 300 },
   );

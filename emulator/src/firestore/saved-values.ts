@@ -3,15 +3,15 @@
  * double that JSON cannot represent is written as a string: "NaN", "Infinity", "-Infinity" or "-0".
  */
 import {
-  accepted,
-  at,
+  checkAtLocation,
+  fieldLocation,
   bool,
   bytes,
   list,
   object,
-  type Read,
+  type Reader,
   record,
-  refused,
+  invalidValueError,
   SavedError,
   text,
   time,
@@ -62,42 +62,44 @@ function saveDouble(value: number): number | string {
   return Number.isFinite(value) ? value : String(value);
 }
 
-export const fields: Read<Fields> = (value, place) => readFields(value, place, 0);
+export const fields: Reader<Fields> = (value, location) => readFields(value, location, 0);
 
-function readFields(value: unknown, place: string, depth: number): Fields {
-  const given = object(value, place);
-  const isVector = depth > 0 && Object.hasOwn(given, VECTOR_TYPE);
+function readFields(value: unknown, location: string, depth: number): Fields {
+  const rawFields = object(value, location);
+  const isVector = depth > 0 && Object.hasOwn(rawFields, VECTOR_TYPE);
   return fieldsOf(
-    Object.entries(given).map(([name, each]) => {
-      if (!(isVector && name === VECTOR_TYPE)) accepted(place, () => checkFieldName(name, 'fields'));
-      return [name, readValue(each, at(place, name), depth + 1)];
+    Object.entries(rawFields).map(([name, each]) => {
+      if (!(isVector && name === VECTOR_TYPE))
+        checkAtLocation(location, () => checkFieldName(name, 'fields'));
+      return [name, readValue(each, fieldLocation(location, name), depth + 1)];
     }),
   );
 }
 
-function readValue(json: unknown, place: string, depth: number): Value {
+function readValue(json: unknown, location: string, depth: number): Value {
   if (depth > MAX_DEPTH)
-    throw new SavedError(`${place.slice(0, 100)}… is nested more than ${MAX_DEPTH} deep`);
-  const [[kind, value] = ['', undefined], ...others] = Object.entries(object(json, place));
+    throw new SavedError(`${location.slice(0, 100)}… is nested more than ${MAX_DEPTH} deep`);
+  const [[kind, value] = ['', undefined], ...extraEntries] = Object.entries(object(json, location));
   const read = Object.hasOwn(READERS, kind) ? READERS[kind] : undefined;
-  if (read === undefined || others.length > 0) {
-    throw refused(place, json, `an object with one of ${Object.keys(READERS).join(', ')}`);
+  if (read === undefined || extraEntries.length > 0) {
+    throw invalidValueError(location, json, `an object with one of ${Object.keys(READERS).join(', ')}`);
   }
-  return read(value, at(place, kind), depth);
+  return read(value, fieldLocation(location, kind), depth);
 }
 
-const double: Read<number> = (value, place) => {
+const double: Reader<number> = (value, location) => {
   if (typeof value === 'number') return value;
-  const spelled = ['NaN', 'Infinity', '-Infinity', '-0'].find((name) => name === value);
-  if (spelled === undefined) throw refused(place, value, 'a number, "NaN", "Infinity", "-Infinity", "-0"');
-  return Number(spelled);
+  const specialValue = ['NaN', 'Infinity', '-Infinity', '-0'].find((name) => name === value);
+  if (specialValue === undefined)
+    throw invalidValueError(location, value, 'a number, "NaN", "Infinity", "-Infinity", "-0"');
+  return Number(specialValue);
 };
 
-const integer: Read<string> = (value, place) => {
-  const known =
+const integer: Reader<string> = (value, location) => {
+  const parsed =
     typeof value === 'string' && /^(?:0|-?[1-9]\d{0,18})$/.test(value) ? BigInt(value) : undefined;
-  if (known !== undefined && known >= INT64_MIN && known <= INT64_MAX) return String(known);
-  throw refused(place, value, 'a string with a whole number of 64 bits');
+  if (parsed !== undefined && parsed >= INT64_MIN && parsed <= INT64_MAX) return String(parsed);
+  throw invalidValueError(location, value, 'a string with a whole number of 64 bits');
 };
 
 const GEO_POINT = record({ latitude: double, longitude: double });
@@ -108,34 +110,35 @@ const MAP = record({ fields: (value) => value });
  * One reader per value type. A value that the service does not allow in a document is rejected with the service's error
  * message.
  */
-const READERS: Readonly<Record<string, (value: unknown, place: string, depth: number) => Value>> = {
-  nullValue(value, place) {
-    if (value !== null) throw refused(place, value, 'null');
+const READERS: Readonly<Record<string, (value: unknown, location: string, depth: number) => Value>> = {
+  nullValue(value, location) {
+    if (value !== null) throw invalidValueError(location, value, 'null');
     return { valueType: 'nullValue', nullValue: 'NULL_VALUE' };
   },
-  booleanValue: (value, place) => ({ valueType: 'booleanValue', booleanValue: bool(value, place) }),
-  integerValue: (value, place) => ({ valueType: 'integerValue', integerValue: integer(value, place) }),
-  doubleValue: (value, place) => ({ valueType: 'doubleValue', doubleValue: double(value, place) }),
-  timestampValue: (value, place) =>
-    checked({ valueType: 'timestampValue', timestampValue: time(value, place) }, place),
-  stringValue: (value, place) => ({ valueType: 'stringValue', stringValue: text(value, place) }),
-  bytesValue: (value, place) => ({ valueType: 'bytesValue', bytesValue: bytes(value, place) }),
-  referenceValue: (value, place) =>
-    checked({ valueType: 'referenceValue', referenceValue: text(value, place) }, place),
-  geoPointValue: (value, place) =>
-    checked({ valueType: 'geoPointValue', geoPointValue: GEO_POINT(value, place) }, place),
-  arrayValue: (value, place, depth) =>
+  booleanValue: (value, location) => ({ valueType: 'booleanValue', booleanValue: bool(value, location) }),
+  integerValue: (value, location) => ({ valueType: 'integerValue', integerValue: integer(value, location) }),
+  doubleValue: (value, location) => ({ valueType: 'doubleValue', doubleValue: double(value, location) }),
+  timestampValue: (value, location) =>
+    validateValue({ valueType: 'timestampValue', timestampValue: time(value, location) }, location),
+  stringValue: (value, location) => ({ valueType: 'stringValue', stringValue: text(value, location) }),
+  bytesValue: (value, location) => ({ valueType: 'bytesValue', bytesValue: bytes(value, location) }),
+  referenceValue: (value, location) =>
+    validateValue({ valueType: 'referenceValue', referenceValue: text(value, location) }, location),
+  geoPointValue: (value, location) =>
+    validateValue({ valueType: 'geoPointValue', geoPointValue: GEO_POINT(value, location) }, location),
+  arrayValue: (value, location, depth) =>
     arrayOf(
-      ARRAY(value, place).values.map((each, index) => {
-        const element = readValue(each, `${place}.values[${index}]`, depth + 1);
+      ARRAY(value, location).values.map((each, index) => {
+        const element = readValue(each, `${location}.values[${index}]`, depth + 1);
         if (element.valueType !== 'arrayValue') return element;
-        throw new SavedError(`${place}.values[${index}] is an array. Expected: any value but an array.`);
+        throw new SavedError(`${location}.values[${index}] is an array. Expected: any value but an array.`);
       }),
     ),
-  mapValue: (value, place, depth) => ({
+  mapValue: (value, location, depth) => ({
     valueType: 'mapValue',
-    mapValue: { fields: readFields(MAP(value, place).fields, `${place}.fields`, depth) },
+    mapValue: { fields: readFields(MAP(value, location).fields, `${location}.fields`, depth) },
   }),
 };
 
-const checked = (value: Value, place: string): Value => accepted(place, () => checkValue(value, 'the value'));
+const validateValue = (value: Value, location: string): Value =>
+  checkAtLocation(location, () => checkValue(value, 'the value'));

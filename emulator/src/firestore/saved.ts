@@ -13,15 +13,15 @@
  * so clients retry it. A read at a time before the load fails with UNIMPLEMENTED.
  */
 import {
-  accepted,
+  checkAtLocation,
   assertUnique,
-  lazily,
+  mapLazily,
   list,
   longList,
   optional,
-  type Read,
+  type Reader,
   record,
-  refused,
+  invalidValueError,
   text,
   time,
   writeMicros,
@@ -37,12 +37,12 @@ import { fromWire, type Microseconds } from './time.ts';
 type ParsedDatabase = Readonly<{ name: string; docs: readonly Doc[]; latestTime: Microseconds }>;
 
 /** A JavaScript number represents microsecond timestamps exactly until the year 2255. */
-const LATEST: Microseconds = Number.MAX_SAFE_INTEGER;
+const MAX_TIME_MICROSECONDS: Microseconds = Number.MAX_SAFE_INTEGER;
 
-const micros: Read<Microseconds> = (value, place) => {
-  const micros = accepted(place, () => fromWire(time(value, place), 'the time'));
-  if (micros >= 0 && micros <= LATEST) return micros;
-  throw refused(place, value, 'a time from 1970 to the year 2255');
+const micros: Reader<Microseconds> = (value, location) => {
+  const micros = checkAtLocation(location, () => fromWire(time(value, location), 'the time'));
+  if (micros >= 0 && micros <= MAX_TIME_MICROSECONDS) return micros;
+  throw invalidValueError(location, value, 'a time from 1970 to the year 2255');
 };
 
 const DOCUMENT = record({
@@ -73,7 +73,7 @@ function saveDatabase(name: string, database: Database): object {
   const documents = database.committed
     .all()
     .values()
-    .flatMap((docs) => lazily(docs, saveDocument));
+    .flatMap((docs) => mapLazily(docs, saveDocument));
   const latest = database.current().readTime;
   return { name, documents, ...(latest > 0 && { latestTime: writeMicros(latest) }) };
 }
@@ -90,22 +90,26 @@ export function parseFirestore(saved: unknown): Steps<readonly ParsedDatabase[]>
   const { databases } = STATE(saved, 'firestore');
   assertUnique(databases, 'firestore.databases', '.name', ({ name }) => name);
   return mapSteps(databases, function* ({ name, documents, latestTime }, index) {
-    accepted(`firestore.databases[${index}].name`, () => parseDatabase(name));
+    checkAtLocation(`firestore.databases[${index}].name`, () => parseDatabase(name));
     const docs: Doc[] = [];
     let latest = latestTime;
-    yield* documents((document, place) => {
-      docs.push(docOf(document, name, place));
+    yield* documents((document, location) => {
+      docs.push(toDoc(document, name, location));
       latest = Math.max(latest, document.updateTime);
     });
     return { name, docs, latestTime: latest };
   });
 }
 
-function docOf(document: ReturnType<typeof DOCUMENT>, database: string, place: string): Doc {
-  const name = accepted(`${place}.name`, () => parseDocument(document.name, database));
+function toDoc(document: ReturnType<typeof DOCUMENT>, database: string, location: string): Doc {
+  const name = checkAtLocation(`${location}.name`, () => parseDocument(document.name, database));
   if (document.createTime > document.updateTime) {
-    throw refused(`${place}.createTime`, writeMicros(document.createTime), 'a time not after updateTime');
+    throw invalidValueError(
+      `${location}.createTime`,
+      writeMicros(document.createTime),
+      'a time not after updateTime',
+    );
   }
-  accepted(place, () => checkDocumentSize(name, document.fields));
+  checkAtLocation(location, () => checkDocumentSize(name, document.fields));
   return { ...document, name };
 }

@@ -14,8 +14,8 @@ import {
 } from '@grpc/grpc-js';
 import { StatusError, toStatus, unimplemented } from '../edge/status.ts';
 import { unary } from '../edge/unary.ts';
-import type { Admission } from '../steps.ts';
-import type { Abandoned, SeenCall } from './abandoned.ts';
+import type { CallAdmission } from '../steps.ts';
+import type { AbandonedTransactionTracker, TrackedCall } from './abandoned.ts';
 import { batchWrite, beginTransaction, commit, rollback } from './commits.ts';
 import type { Database } from './database.ts';
 import { createDocument, deleteDocument, updateDocument } from './document-writes.ts';
@@ -26,7 +26,7 @@ import { partitionQuery } from './partitions.ts';
 import { runAggregationQuery, runQueryMethod } from './queries.ts';
 import { batchGetDocuments, getDocument } from './reads.ts';
 
-type Edge = Readonly<{ follow: Abandoned; log: (line: string) => void }>;
+type HandlerContext = Readonly<{ follow: AbandonedTransactionTracker; log: (line: string) => void }>;
 
 type Method<Request, Answer> = (request: Request, signal: AbortSignal) => Promise<Answer> | Answer;
 
@@ -39,65 +39,65 @@ const CANCELLED = new StatusError(status.CANCELLED, 'the call was cancelled');
 export function firestoreService(
   databases: (name: string) => Database,
   checks: IndexChecks,
-  follow: Abandoned,
+  follow: AbandonedTransactionTracker,
   log: (line: string) => void,
   streams: OpenStreams,
-  calls: Admission,
+  callAdmission: CallAdmission,
 ): UntypedServiceImplementation {
-  const edge: Edge = { follow, log };
+  const context: HandlerContext = { follow, log };
   const bind =
     <Request, Answer>(
       method: (databases: (name: string) => Database, request: Request, signal: AbortSignal) => Answer,
     ) =>
     async (request: Request, signal: AbortSignal): Promise<Awaited<Answer>> => {
-      await calls.enter();
+      await callAdmission.enter();
       return await method(databases, request, signal);
     };
   return {
-    getDocument: followed(bind(getDocument), edge),
-    createDocument: followed(bind(createDocument), edge),
-    updateDocument: followed(bind(updateDocument), edge),
-    deleteDocument: followed(bind(deleteDocument), edge),
-    batchGetDocuments: streaming(bind(batchGetDocuments), edge),
-    runQuery: streaming(bind(runQueryMethod(checks)), edge),
-    runAggregationQuery: streaming(bind(runAggregationQuery(checks)), edge),
-    listDocuments: followed(bind(listDocuments(checks)), edge),
-    partitionQuery: followed(bind(partitionQuery), edge),
-    listCollectionIds: followed(bind(listCollectionIds), edge),
+    getDocument: unaryHandler(bind(getDocument), context),
+    createDocument: unaryHandler(bind(createDocument), context),
+    updateDocument: unaryHandler(bind(updateDocument), context),
+    deleteDocument: unaryHandler(bind(deleteDocument), context),
+    batchGetDocuments: streamingHandler(bind(batchGetDocuments), context),
+    runQuery: streamingHandler(bind(runQueryMethod(checks)), context),
+    runAggregationQuery: streamingHandler(bind(runAggregationQuery(checks)), context),
+    listDocuments: unaryHandler(bind(listDocuments(checks)), context),
+    partitionQuery: unaryHandler(bind(partitionQuery), context),
+    listCollectionIds: unaryHandler(bind(listCollectionIds), context),
     listen: listen(databases, checks, (error, method) => toStatus(error, method, log), streams),
-    beginTransaction: followed(bind(beginTransaction), edge),
-    rollback: followed(bind(rollback), edge),
-    commit: followed(bind(commit), edge),
-    batchWrite: followed(bind(batchWrite), edge),
-    // Wrapped in `streaming` so that the client gets the error immediately instead of retrying.
-    executePipeline: streaming(refuse('ExecutePipeline'), edge),
+    beginTransaction: unaryHandler(bind(beginTransaction), context),
+    rollback: unaryHandler(bind(rollback), context),
+    commit: unaryHandler(bind(commit), context),
+    batchWrite: unaryHandler(bind(batchWrite), context),
+    // Wrapped in `streamingHandler` so that the client gets the error immediately instead of retrying.
+    executePipeline: streamingHandler(unimplementedMethod('ExecutePipeline'), context),
   };
 }
 
-const refuse = (name: string) => (): never => {
+const unimplementedMethod = (name: string) => (): never => {
   throw unimplemented(`${name} is not implemented`);
 };
 
 /** Wraps a unary method so that its transaction ends when the client disconnects. */
-function followed<Request extends object, Answer>(
+function unaryHandler<Request extends object, Answer>(
   method: Method<Request, Answer>,
-  { follow, log }: Edge,
+  { follow, log }: HandlerContext,
 ): handleUnaryCall<Request, Answer> {
   return unary(log, (request, call) =>
-    follow.during(seen(call), async () => method(request, cancellationOf(call))),
+    follow.during(describeCall(call), async () => method(request, cancellationOf(call))),
   );
 }
 
-function streaming<Request, Answer>(
+function streamingHandler<Request, Answer>(
   method: Method<Request, readonly Answer[]>,
-  { follow, log }: Edge,
+  { follow, log }: HandlerContext,
 ): handleServerStreamingCall<Request, Answer> {
   return (call) => {
-    const answer = async (): Promise<void> => {
+    const respond = async (): Promise<void> => {
       try {
         const signal = cancellationOf(call);
-        const answers = await follow.during(seen(call), async () => method(call.request, signal));
-        for (const message of answers) call.write(message);
+        const responses = await follow.during(describeCall(call), async () => method(call.request, signal));
+        for (const message of responses) call.write(message);
         call.end();
       } catch (error) {
         // Send headers first. Without them, the client treats the error as a broken connection, and google-gax retries
@@ -106,11 +106,11 @@ function streaming<Request, Answer>(
         call.emit('error', toStatus(error, call.getPath(), log));
       }
     };
-    void answer();
+    void respond();
   };
 }
 
-const seen = (call: AnyCall): SeenCall => ({
+const describeCall = (call: AnyCall): TrackedCall => ({
   peer: call.getPeer(),
   method: call.getPath(),
   request: call.request,

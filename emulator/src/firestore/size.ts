@@ -37,8 +37,8 @@ function fieldsSize(fields: Fields): number {
   return size;
 }
 
-/** Returns the value's size in bytes. `where` names the field in the error if the value is too large. */
-export function valueSize(value: Value, where: string): number {
+/** Returns the value's size in bytes. `fieldName` names the field in the error if the value is too large. */
+export function valueSize(value: Value, fieldName: string): number {
   switch (value.valueType) {
     case 'nullValue':
     case 'booleanValue':
@@ -50,13 +50,13 @@ export function valueSize(value: Value, where: string): number {
     case 'geoPointValue':
       return 16;
     case 'stringValue':
-      return limited(stringSize(value.stringValue), 1, where);
+      return checkValueSize(stringSize(value.stringValue), 1, fieldName);
     case 'bytesValue':
-      return limited(value.bytesValue.length, 0, where);
+      return checkValueSize(value.bytesValue.length, 0, fieldName);
     case 'referenceValue':
       return nameSize(value.referenceValue.split('/').slice(5).join('/'));
     case 'arrayValue':
-      return value.arrayValue.values.reduce((sum, element) => sum + valueSize(element, where), 0);
+      return value.arrayValue.values.reduce((sum, element) => sum + valueSize(element, fieldName), 0);
     case 'mapValue': {
       const numbers = vectorOf(value);
       return numbers === undefined ? fieldsSize(value.mapValue.fields) + 32 : numbers.length * 8;
@@ -64,9 +64,9 @@ export function valueSize(value: Value, where: string): number {
   }
 }
 
-function limited(size: number, overhead: number, where: string): number {
+function checkValueSize(size: number, overhead: number, fieldName: string): number {
   if (size - overhead <= MAX_VALUE_BYTES) return size;
   throw invalidArgument(
-    `the value of "${where}" is longer than ${MAX_VALUE_BYTES} bytes (it has ${size - overhead})`,
+    `the value of "${fieldName}" is longer than ${MAX_VALUE_BYTES} bytes (it has ${size - overhead})`,
   );
 }

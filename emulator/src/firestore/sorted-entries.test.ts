@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { Doc } from './doc.ts';
-import { compareEntries, type Entry, entryIn, type Order } from './entries.ts';
-import { NAME } from './field-path.ts';
+import { compareEntries, type Entry, indexEntryOf, type Order } from './entries.ts';
+import { NAME_FIELD } from './field-path.ts';
 import { parseDocument } from './names.ts';
 import { sortedEntries } from './sorted-entries.ts';
 import { fieldsOf } from './values.ts';
@@ -11,7 +11,7 @@ import { fieldsOf } from './values.ts';
 const ROOT = 'projects/p/databases/d';
 const ORDERS: readonly Order[] = [
   { path: ['n'], sign: 1 },
-  { path: [NAME], sign: 1 },
+  { path: [NAME_FIELD], sign: 1 },
 ];
 
 function docOf(id: number, n: number): Doc {
@@ -21,7 +21,7 @@ function docOf(id: number, n: number): Doc {
 }
 
 function entryOf(id: number, n: number): Entry {
-  const entry = entryIn(ORDERS, docOf(id, n));
+  const entry = indexEntryOf(ORDERS, docOf(id, n));
   assert.ok(entry !== undefined);
   return entry;
 }
@@ -65,13 +65,13 @@ describe('sortedEntries', () => {
     const entries = sortedEntries(ORDERS);
     for (const [i, entry] of numbered.entries()) {
       entries.insert(entry);
-      if (i % 1_000 === 0) assert.ok(entries.movedAtMost() <= 512);
+      if (i % 1_000 === 0) assert.ok(entries.maxMovesPerWrite() <= 512);
     }
     // Use the entries as a queue: insert at the back and remove from the front.
     for (const [i, entry] of numbered.entries()) {
       entries.insert(entryOf(count + i, count + i));
       entries.remove(entry);
-      if (i % 1_000 === 0) assert.ok(entries.movedAtMost() <= 512);
+      if (i % 1_000 === 0) assert.ok(entries.maxMovesPerWrite() <= 512);
     }
     assert.equal([...entries.from(() => false)].length, count);
   });

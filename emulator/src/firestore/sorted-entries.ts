@@ -17,37 +17,37 @@ export type SortedEntries = Readonly<{
   /** Does nothing if no entry compares equal. */
   remove(entry: Entry): void;
   /** Returns an upper bound on the number of array elements that the next write moves. */
-  movedAtMost(): number;
+  maxMovesPerWrite(): number;
 }>;
 
 /**
  * A longer run is split in half. A write then moves at most 4 KiB of pointers, and inserting 100,000 entries creates at
  * most 400 runs.
  */
-const LONGEST = 512;
+const MAX_RUN_LENGTH = 512;
 
-export function sortedEntries(orders: readonly Order[], longest = LONGEST): SortedEntries {
-  const half = Math.ceil(longest / 2);
+export function sortedEntries(orders: readonly Order[], maxRunLength = MAX_RUN_LENGTH): SortedEntries {
+  const halfLength = Math.ceil(maxRunLength / 2);
   // No run is empty. Short runs are not merged, because only insertions create runs.
   const runs: Entry[][] = [];
 
-  const isBeforeOf =
+  const sortsBefore =
     (entry: Entry) =>
     (other: Entry): boolean =>
       compareEntries(other, entry, orders) < 0;
 
   /** Returns the entry's position in the run, and the number of equal entries at that position (0 or 1). */
-  function placeIn(run: readonly Entry[], entry: Entry): [at: number, count: number] {
-    const at = firstNotBefore(run, isBeforeOf(entry));
-    const there = run[at];
-    return [at, there !== undefined && compareEntries(there, entry, orders) === 0 ? 1 : 0];
+  function locateInRun(run: readonly Entry[], entry: Entry): [at: number, count: number] {
+    const position = firstNotBefore(run, sortsBefore(entry));
+    const existing = run[position];
+    return [position, existing !== undefined && compareEntries(existing, entry, orders) === 0 ? 1 : 0];
   }
 
   /**
    * Returns the index of the first run that has an entry for which `isBefore` is false, or `runs.length` if there is
    * none.
    */
-  const runOf = (isBefore: (entry: Entry) => boolean): number =>
+  const findRunIndex = (isBefore: (entry: Entry) => boolean): number =>
     firstNotBefore(runs, (run) => {
       const last = run.at(-1);
       return last !== undefined && isBefore(last);
@@ -55,7 +55,7 @@ export function sortedEntries(orders: readonly Order[], longest = LONGEST): Sort
 
   return {
     *from(isBefore) {
-      const first = runOf(isBefore);
+      const first = findRunIndex(isBefore);
       for (let i = first; i < runs.length; i++) {
         const run = runs[i] ?? [];
         yield* i === first ? run.slice(firstNotBefore(run, isBefore)) : run;
@@ -63,25 +63,25 @@ export function sortedEntries(orders: readonly Order[], longest = LONGEST): Sort
     },
     append(entry) {
       const run = runs.at(-1);
-      if (run !== undefined && run.length < half) run.push(entry);
+      if (run !== undefined && run.length < halfLength) run.push(entry);
       else runs.push([entry]);
     },
     insert(entry) {
-      const number = Math.min(runOf(isBeforeOf(entry)), runs.length - 1);
-      const run = runs[number];
+      const runIndex = Math.min(findRunIndex(sortsBefore(entry)), runs.length - 1);
+      const run = runs[runIndex];
       if (run === undefined) {
         runs.push([entry]);
         return;
       }
-      run.splice(...placeIn(run, entry), entry);
-      if (run.length > longest) runs.splice(number + 1, 0, run.splice(half));
+      run.splice(...locateInRun(run, entry), entry);
+      if (run.length > maxRunLength) runs.splice(runIndex + 1, 0, run.splice(halfLength));
     },
     remove(entry) {
-      const number = runOf(isBeforeOf(entry));
-      const run = runs[number];
-      run?.splice(...placeIn(run, entry));
-      if (run?.length === 0) runs.splice(number, 1);
+      const runIndex = findRunIndex(sortsBefore(entry));
+      const run = runs[runIndex];
+      run?.splice(...locateInRun(run, entry));
+      if (run?.length === 0) runs.splice(runIndex, 1);
     },
-    movedAtMost: () => runs.reduce((most, run) => Math.max(most, run.length), runs.length),
+    maxMovesPerWrite: () => runs.reduce((max, run) => Math.max(max, run.length), runs.length),
   };
 }

@@ -10,7 +10,7 @@ export type RawListen = Readonly<{
   send(request: object): void;
   /** Waits for the stream's next complete snapshot and returns the responses since the previous call. */
   snapshot(): Promise<readonly Answer[]>;
-  /** Waits for a response whose `brief` summary equals `text`. */
+  /** Waits for a response whose `summarizeResponse` summary equals `text`. */
   until(text: string): Promise<void>;
   /** All responses so far. */
   answers: readonly Answer[];
@@ -32,15 +32,15 @@ export function rawListen(address: string, database: string): RawListen {
     method.responseDeserialize as (bytes: Buffer) => Answer,
   );
   const answers: Answer[] = [];
-  let read = 0;
-  let answered = (): void => undefined;
-  call.on('data', (answer: Answer) => {
-    answers.push(answer);
-    answered();
+  let consumedCount = 0;
+  let notifyWaiter = (): void => undefined;
+  call.on('data', (response: Answer) => {
+    answers.push(response);
+    notifyWaiter();
   });
-  const more = (): Promise<void> =>
+  const nextResponse = (): Promise<void> =>
     new Promise((resolve) => {
-      answered = resolve;
+      notifyWaiter = resolve;
     });
   const ended = new Promise<ServiceError | undefined>((resolve) => {
     call.on('error', (error: ServiceError) => resolve(error));
@@ -51,17 +51,17 @@ export function rawListen(address: string, database: string): RawListen {
     answers,
     async snapshot() {
       for (;;) {
-        const end = answers.findIndex((answer, i) => i >= read && isSnapshot(answer));
+        const end = answers.findIndex((response, i) => i >= consumedCount && isSnapshot(response));
         if (end !== -1) {
-          const found = answers.slice(read, end + 1);
-          read = end + 1;
-          return found;
+          const snapshotResponses = answers.slice(consumedCount, end + 1);
+          consumedCount = end + 1;
+          return snapshotResponses;
         }
-        await more();
+        await nextResponse();
       }
     },
     async until(text) {
-      while (!answers.some((answer) => brief(answer) === text)) await more();
+      while (!answers.some((response) => summarizeResponse(response) === text)) await nextResponse();
     },
     ended,
     pause: () => void call.pause(),
@@ -74,14 +74,14 @@ export function rawListen(address: string, database: string): RawListen {
   };
 }
 
-function isSnapshot(answer: Answer): boolean {
-  const change = answer['targetChange'] as Answer | undefined;
+function isSnapshot(response: Answer): boolean {
+  const change = response['targetChange'] as Answer | undefined;
   return change?.['targetChangeType'] === 'NO_CHANGE' && (change['targetIds'] as unknown[]).length === 0;
 }
 
 /** Summarizes a response, for example `CURRENT 1`, `change 1 rows/a`, `delete 1 rows/a` or `remove 1 rows/a`. */
-export function brief(answer: Answer): string {
-  const part = (key: string): Answer | undefined => answer[key] as Answer | undefined;
+export function summarizeResponse(response: Answer): string {
+  const part = (key: string): Answer | undefined => response[key] as Answer | undefined;
   const path = (name: unknown): string => String(name).split('/documents/')[1] ?? '';
   const targetChange = part('targetChange');
   if (targetChange) {
@@ -91,7 +91,7 @@ export function brief(answer: Answer): string {
   if (change) {
     return `change ${String(change['targetIds'])} ${path((change['document'] as Answer)['name'])}`;
   }
-  const gone = part('documentDelete') ?? part('documentRemove');
+  const removal = part('documentDelete') ?? part('documentRemove');
   const kind = part('documentDelete') ? 'delete' : 'remove';
-  return `${kind} ${String(gone?.['removedTargetIds'])} ${path(gone?.['document'])}`;
+  return `${kind} ${String(removal?.['removedTargetIds'])} ${path(removal?.['document'])}`;
 }

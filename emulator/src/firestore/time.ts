@@ -18,19 +18,20 @@ export function toWire(time: Microseconds): WireTimestamp {
 }
 
 /** Throws INVALID_ARGUMENT for a time that is out of range or finer than a microsecond. */
-export function fromWire(wire: WireTimestamp, where: string): Microseconds {
-  const { seconds, nanos } = truncateToMicroseconds(wire, where);
-  if (nanos !== wire.nanos) throw invalidArgument(`${where}: ${wire.nanos} ns is finer than a microsecond`);
+export function fromWire(wire: WireTimestamp, location: string): Microseconds {
+  const { seconds, nanos } = truncateToMicroseconds(wire, location);
+  if (nanos !== wire.nanos)
+    throw invalidArgument(`${location}: ${wire.nanos} ns is finer than a microsecond`);
   return Number(seconds) * 1_000_000 + nanos / 1_000;
 }
 
-export function truncateToMicroseconds(wire: WireTimestamp, where: string): WireTimestamp {
+export function truncateToMicroseconds(wire: WireTimestamp, location: string): WireTimestamp {
   const seconds = Number(wire.seconds);
   if (seconds < EARLIEST_SECONDS || seconds > LATEST_SECONDS) {
-    throw invalidArgument(`${where}: ${wire.seconds} s is not within the years 1 to 9999`);
+    throw invalidArgument(`${location}: ${wire.seconds} s is not within the years 1 to 9999`);
   }
   if (wire.nanos < 0 || wire.nanos > 999_999_999) {
-    throw invalidArgument(`${where}: ${wire.nanos} ns is not within 0 to 999999999`);
+    throw invalidArgument(`${location}: ${wire.nanos} ns is not within 0 to 999999999`);
   }
   return { seconds: wire.seconds, nanos: wire.nanos - (wire.nanos % 1_000) };
 }
@@ -48,20 +49,20 @@ export type DatabaseTime = Readonly<{
 
 /** Creates a database's time source. All commit times are later than `after`. */
 export function databaseTime(clock: Clock, after: Microseconds): DatabaseTime {
-  let last = after;
+  let lastIssued = after;
   const now = (): Microseconds => Math.floor(clock.now() * 1_000);
   return {
     read() {
-      last = Math.max(now(), last);
-      return last;
+      lastIssued = Math.max(now(), lastIssued);
+      return lastIssued;
     },
     commit() {
-      last = Math.max(now(), last + 1);
-      return last;
+      lastIssued = Math.max(now(), lastIssued + 1);
+      return lastIssued;
     },
-    latest: () => last,
+    latest: () => lastIssued,
     skipTo(time) {
-      last = Math.max(time, last);
+      lastIssued = Math.max(time, lastIssued);
     },
   };
 }

@@ -78,16 +78,16 @@ export function transactions(
   locks: Locks<QueryRange, Change>,
   documents: Documents,
   time: DatabaseTime,
-  past: History,
+  versionHistory: History,
 ): Transactions {
   // Prefixes every transaction ID of this database instance. IDs from another instance are treated as expired.
   const nonce = randomBytes(NONCE_BYTES);
   const entries = new Map<string, Entry>();
-  let numbers = 0;
+  let lastNumber = 0;
 
   const keyOf = (id: Uint8Array): string => Buffer.from(id).toString('base64');
 
-  function identifier(age: number, number: number): Buffer {
+  function createId(age: number, number: number): Buffer {
     const id = Buffer.alloc(ID_BYTES);
     nonce.copy(id);
     id.writeUIntBE(age, NONCE_BYTES, 6);
@@ -106,15 +106,15 @@ export function transactions(
   function snapshotAt(readTime: Microseconds | undefined): NonNullable<Transaction['snapshot']> {
     const now = time.read();
     if (readTime === undefined) return { view: documents.snapshot(), time: now };
-    return { view: documents.snapshot(past.since(readTime, now)), time: readTime };
+    return { view: documents.snapshot(versionHistory.since(readTime, now)), time: readTime };
   }
 
   function begin(options: TransactionOptions): Transaction {
     const snapshot = options.mode === 'readOnly' ? snapshotAt(options.readTime) : undefined;
-    numbers += 1;
+    lastNumber += 1;
     const retry = options.mode === 'readWrite' ? options.retry : undefined;
-    const age = (retry === undefined ? undefined : inheritedAge(retry)) ?? numbers;
-    const id = identifier(age, numbers);
+    const age = (retry === undefined ? undefined : inheritedAge(retry)) ?? lastNumber;
+    const id = createId(age, lastNumber);
     const key = keyOf(id);
     const owner = locks.owner(
       age,
@@ -136,7 +136,7 @@ export function transactions(
       cancel: () => {},
     };
     entries.set(key, entry);
-    arm(entry);
+    scheduleExpiry(entry);
     return transaction;
   }
 
@@ -147,21 +147,21 @@ export function transactions(
    * Sets the transaction's single expiry timer. If the transaction was used in the meantime, the timer is set again
    * when it fires.
    */
-  function arm(entry: Entry): void {
+  function scheduleExpiry(entry: Entry): void {
     entry.cancel = clock.after(Math.min(endsAt(entry) - clock.now(), IDLE_MS), () => {
-      if (clock.now() >= endsAt(entry)) end(entry.transaction, expired());
-      else arm(entry);
+      if (clock.now() >= endsAt(entry)) end(entry.transaction, expiredError());
+      else scheduleExpiry(entry);
     });
   }
 
   function get(id: Uint8Array): Transaction {
     const entry = entries.get(keyOf(id));
-    if (entry === undefined) throw expired();
+    if (entry === undefined) throw expiredError();
     if (entry.failure !== undefined) throw entry.failure;
     return entry.transaction;
   }
 
-  function end(transaction: Transaction, error: Error = expired()): void {
+  function end(transaction: Transaction, error: Error = expiredError()): void {
     const key = keyOf(transaction.id);
     entries.get(key)?.cancel();
     entries.delete(key);
@@ -174,7 +174,7 @@ export function transactions(
     get,
     async during(transaction, call) {
       const entry = entries.get(keyOf(transaction.id));
-      if (entry === undefined) throw expired();
+      if (entry === undefined) throw expiredError();
       entry.calls += 1;
       try {
         return await call();
@@ -185,20 +185,25 @@ export function transactions(
     },
     supersede({ id }) {
       const entry = entries.get(keyOf(id));
-      const before = entry?.predecessor === undefined ? undefined : entries.get(entry.predecessor);
-      if (before === undefined || before.failure !== undefined || !before.transaction.owner.hasHeld) return;
-      before.failure = superseded();
-      locks.release(before.transaction.owner, before.failure);
+      const predecessorEntry = entry?.predecessor === undefined ? undefined : entries.get(entry.predecessor);
+      if (
+        predecessorEntry === undefined ||
+        predecessorEntry.failure !== undefined ||
+        !predecessorEntry.transaction.owner.hasHeld
+      )
+        return;
+      predecessorEntry.failure = supersededError();
+      locks.release(predecessorEntry.transaction.owner, predecessorEntry.failure);
     },
     end,
     rollback(id) {
       const entry = entries.get(keyOf(id));
-      if (entry === undefined) throw expired();
+      if (entry === undefined) throw expiredError();
       end(entry.transaction);
     },
     nextAge() {
-      numbers += 1;
-      return numbers;
+      lastNumber += 1;
+      return lastNumber;
     },
     open: () => [...entries.values()].filter(({ failure }) => failure === undefined).length,
     endAll() {
@@ -207,13 +212,13 @@ export function transactions(
   };
 }
 
-const superseded = (): Error =>
+const supersededError = (): Error =>
   new StatusError(
     status.ABORTED,
     'The referenced transaction was tried again by another one. Please try again.',
   );
 
 /** Uses the service's exact wording, because clients retry if the message contains "transaction has expired". */
-function expired(): Error {
+function expiredError(): Error {
   return invalidArgument('The referenced transaction has expired or is no longer valid.');
 }

@@ -44,9 +44,11 @@ export function parseTransforms(wire: readonly WireTransform[]): readonly Transf
   const transforms = wire.map(parseTransform);
   const paths = new Set(transforms.map(({ path }) => formatFieldPath(path)));
   for (const { path } of transforms) {
-    const outer = path.map((_, i) => formatFieldPath(path.slice(0, i))).find((each) => paths.has(each));
-    if (outer !== undefined)
-      throw invalidArgument(`one write may not transform both ${outer} and ${formatFieldPath(path)}`);
+    const ancestorPath = path
+      .map((_, i) => formatFieldPath(path.slice(0, i)))
+      .find((each) => paths.has(each));
+    if (ancestorPath !== undefined)
+      throw invalidArgument(`one write may not transform both ${ancestorPath} and ${formatFieldPath(path)}`);
   }
   return transforms;
 }
@@ -54,7 +56,7 @@ export function parseTransforms(wire: readonly WireTransform[]): readonly Transf
 function parseTransform(wire: WireTransform): Transform {
   const path = parseFieldPath(wire.fieldPath);
   for (const segment of path) checkFieldName(segment, wire.fieldPath);
-  return { path, apply: operation(wire, path) };
+  return { path, apply: parseOperation(wire, path) };
 }
 
 /** Applies the transforms in order. Returns the new fields and one result per transform. */
@@ -63,66 +65,66 @@ export function applyTransforms(
   transforms: readonly Transform[],
   now: WireTimestamp,
 ): Readonly<{ fields: Fields; results: readonly Value[] }> {
-  let changed = fields;
+  let updatedFields = fields;
   const results = transforms.map(({ path, apply }) => {
-    const { value, result } = apply(getField(changed, path), now);
-    changed = setField(changed, path, value);
+    const { value, result } = apply(getField(updatedFields, path), now);
+    updatedFields = setField(updatedFields, path, value);
     return result ?? value;
   });
-  return { fields: changed, results };
+  return { fields: updatedFields, results };
 }
 
-function operation(wire: WireTransform, path: FieldPath): Transform['apply'] {
-  const where = formatFieldPath(path);
+function parseOperation(wire: WireTransform, path: FieldPath): Transform['apply'] {
+  const location = formatFieldPath(path);
   switch (wire.transformType) {
     case 'setToServerValue':
       if (wire.setToServerValue !== 'REQUEST_TIME') {
-        throw invalidArgument(`${where}: the server value ${wire.setToServerValue} is not known`);
+        throw invalidArgument(`${location}: the server value ${wire.setToServerValue} is not known`);
       }
       return (_, now) => ({ value: { valueType: 'timestampValue', timestampValue: now } });
     case 'increment': {
-      const operand = checkNumber(wire.increment, where);
+      const operand = checkNumber(wire.increment, location);
       return (current) => ({ value: isNumber(current) ? add(current, operand) : operand });
     }
     case 'maximum':
     case 'minimum': {
       const sign = wire.transformType === 'maximum' ? 1 : -1;
-      const operand = checkNumber(wire[wire.transformType], where);
-      return (current) => ({ value: isNumber(current) ? extreme(current, operand, sign) : operand });
+      const operand = checkNumber(wire[wire.transformType], location);
+      return (current) => ({ value: isNumber(current) ? maxOrMin(current, operand, sign) : operand });
     }
     case 'appendMissingElements': {
-      const elements = checkElements(wire.appendMissingElements, where, path.length);
+      const elements = checkElements(wire.appendMissingElements, location, path.length);
       return (current) => ({ value: append(elementsOf(current), elements), result: NULL });
     }
     case 'removeAllFromArray': {
-      const elements = checkElements(wire.removeAllFromArray, where, path.length);
-      const removed = (value: Value): boolean => elements.some((element) => equalValues(element, value));
+      const elements = checkElements(wire.removeAllFromArray, location, path.length);
+      const isRemoved = (value: Value): boolean => elements.some((element) => equalValues(element, value));
       return (current) => ({
-        value: arrayOf(elementsOf(current).filter((value) => !removed(value))),
+        value: arrayOf(elementsOf(current).filter((value) => !isRemoved(value))),
         result: NULL,
       });
     }
     case undefined:
     default:
-      throw invalidArgument(`${where}: the transform ${wire.transformType ?? '(not set)'} is not known`);
+      throw invalidArgument(`${location}: the transform ${wire.transformType ?? '(not set)'} is not known`);
   }
 }
 
 const isNumber = (value: Value | undefined): value is Value =>
   value?.valueType === 'integerValue' || value?.valueType === 'doubleValue';
 
-function checkNumber(wire: WireValue, where: string): Value {
-  const value = checkValue(wire, where);
-  if (!isNumber(value)) throw invalidArgument(`${where}: the operand must be an integer or a double`);
+function checkNumber(wire: WireValue, location: string): Value {
+  const value = checkValue(wire, location);
+  if (!isNumber(value)) throw invalidArgument(`${location}: the operand must be an integer or a double`);
   return value;
 }
 
 function checkElements(
   wire: WireTransform['appendMissingElements'],
-  where: string,
+  location: string,
   depth: number,
 ): readonly Value[] {
-  const value = checkValue({ valueType: 'arrayValue', arrayValue: wire } as WireValue, where, depth);
+  const value = checkValue({ valueType: 'arrayValue', arrayValue: wire } as WireValue, location, depth);
   return elementsOf(value);
 }
 
@@ -152,7 +154,7 @@ function add(current: Value, operand: Value): Value {
  * Returns the maximum (`sign` is 1) or minimum (`sign` is -1). A tie keeps the stored value, and NaN wins in both
  * cases.
  */
-function extreme(current: Value, operand: Value, sign: 1 | -1): Value {
+function maxOrMin(current: Value, operand: Value, sign: 1 | -1): Value {
   const x = numberOf(current);
   const y = numberOf(operand);
   if (Number.isNaN(x)) return current;

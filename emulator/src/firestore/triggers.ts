@@ -10,11 +10,11 @@ import { randomUUID } from 'node:crypto';
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import { type Cancel, type Clock, systemClock } from '../clock.ts';
 import { createHttpSender } from '../cloud-tasks/http-sender.ts';
-import type { Outcome } from '../cloud-tasks/outcome.ts';
+import type { AttemptOutcome } from '../cloud-tasks/outcome.ts';
 import type { Faults } from '../faults/faults.ts';
-import { outgoing } from '../faults/outgoing.ts';
+import { createOutgoingFaults } from '../faults/outgoing.ts';
 import type { Change } from './doc.ts';
-import { createdEvent, type SentEvent } from './document-event.ts';
+import { createdEvent, type HttpEvent } from './document-event.ts';
 import { checkCollectionId } from './names.ts';
 
 export type Trigger = Readonly<{
@@ -54,18 +54,18 @@ export type TriggerPorts = Readonly<{
 
 /** The retry backoff of Eventarc's own subscriptions, from the page linked above. */
 const BACKOFF_MS = { min: 10_000, max: 600_000 };
-const KEPT_MS = 86_400_000;
+const RETRY_WINDOW_MS = 86_400_000;
 /** The timeout for an endpoint's response. It uses real time, because the endpoint runs in real time. */
 const DEADLINE_MS = 60_000;
 /**
  * Eventarc delivers through Pub/Sub push, so these statuses acknowledge an event
  * (https://cloud.google.com/pubsub/docs/push#receive_push).
  */
-const SUCCESS: ReadonlySet<number> = new Set([200, 201, 202, 204]);
+const SUCCESS_STATUSES: ReadonlySet<number> = new Set([200, 201, 202, 204]);
 
-type Delivery = Readonly<{ event: SentEvent; trigger: Trigger; place: string; untilMs: number }>;
+type Delivery = Readonly<{ event: HttpEvent; trigger: Trigger; place: string; untilMs: number }>;
 
-type Answer = Outcome | Readonly<{ kind: 'lost' }>;
+type DeliveryResult = AttemptOutcome | Readonly<{ kind: 'lost' }>;
 
 /** Throws a one-line error that names the invalid trigger. */
 export function checkTriggers(triggers: readonly Trigger[]): void {
@@ -89,7 +89,7 @@ export function checkTriggers(triggers: readonly Trigger[]): void {
 export function firestoreTriggers(ports: TriggerPorts): Triggers {
   const { clock, triggers, definition, faults, remoteTargets, log } = ports;
   const sender = createHttpSender(systemClock(), remoteTargets);
-  const requests = outgoing<Answer>({
+  const requests = createOutgoingFaults<DeliveryResult>({
     faults,
     clock,
     service: 'firestore',
@@ -98,70 +98,71 @@ export function firestoreTriggers(ports: TriggerPorts): Triggers {
     broken: (error) => ({ kind: 'unreachable', error }),
     lost: { kind: 'lost' },
   });
-  const due = new Set<NodeJS.Immediate>();
-  const waiting = new Set<Cancel>();
-  const onWire = new Set<Delivery>();
+  const scheduledSends = new Set<NodeJS.Immediate>();
+  const retryTimers = new Set<Cancel>();
+  const activeDeliveries = new Set<Delivery>();
 
-  function soon(delivery: Delivery): void {
+  function scheduleDelivery(delivery: Delivery): void {
     const immediate = setImmediate(() => {
-      due.delete(immediate);
+      scheduledSends.delete(immediate);
       attempt(delivery, 1);
     });
-    due.add(immediate);
+    scheduledSends.add(immediate);
   }
 
-  function attempt(delivery: Delivery, count: number): void {
+  function attempt(delivery: Delivery, attemptNumber: number): void {
     const { event, trigger, place } = delivery;
-    onWire.add(delivery);
-    const send = (answered: (outcome: Answer) => void) => {
+    activeDeliveries.add(delivery);
+    const send = (answered: (outcome: DeliveryResult) => void) => {
       sender.send({ url: trigger.url, method: 'POST', ...event, deadlineMs: DEADLINE_MS }, answered);
       // A request in flight cannot be cancelled individually. Only closing the sender ends it.
       return () => undefined;
     };
-    requests.send(place, send, (answer) => {
+    requests.send(place, send, (result) => {
       // `clear` dropped the delivery while it was in flight.
-      if (!onWire.delete(delivery)) return;
-      if (answer.kind === 'lost' || (answer.kind === 'response' && SUCCESS.has(answer.status))) return;
-      again(delivery, count, reasonOf(answer));
+      if (!activeDeliveries.delete(delivery)) return;
+      if (result.kind === 'lost' || (result.kind === 'response' && SUCCESS_STATUSES.has(result.status)))
+        return;
+      scheduleRetry(delivery, attemptNumber, reasonOf(result));
     });
   }
 
-  function again(delivery: Delivery, count: number, reason: string): void {
+  function scheduleRetry(delivery: Delivery, attemptNumber: number, reason: string): void {
     const { event, trigger, untilMs } = delivery;
-    const pauseMs = Math.min(BACKOFF_MS.min * 2 ** (count - 1), BACKOFF_MS.max);
-    const what = `the event of ${event.headers['ce-subject']} for ${trigger.url} failed: ${reason}`;
-    if (clock.now() + pauseMs > untilMs) return log(`${what}; it is given up after a day`);
-    log(`${what}; it is sent again in ${pauseMs / 1_000} s`);
-    const cancel = clock.after(pauseMs, () => {
-      waiting.delete(cancel);
-      attempt(delivery, count + 1);
+    const backoffMs = Math.min(BACKOFF_MS.min * 2 ** (attemptNumber - 1), BACKOFF_MS.max);
+    const failureMessage = `the event of ${event.headers['ce-subject']} for ${trigger.url} failed: ${reason}`;
+    if (clock.now() + backoffMs > untilMs) return log(`${failureMessage}; it is given up after a day`);
+    log(`${failureMessage}; it is sent again in ${backoffMs / 1_000} s`);
+    const cancel = clock.after(backoffMs, () => {
+      retryTimers.delete(cancel);
+      attempt(delivery, attemptNumber + 1);
     });
-    waiting.add(cancel);
+    retryTimers.add(cancel);
   }
 
   return {
     committed(changes) {
-      const all = triggers();
-      if (all.length === 0) return;
+      const currentTriggers = triggers();
+      if (currentTriggers.length === 0) return;
       for (const { name, before, after } of changes) {
         if (before !== undefined || after === undefined) continue;
         const [project = '', database = ''] = databaseOf(name.full);
         const place = `projects/${project}/databases/${database}/documents/${name.collection}`;
-        for (const trigger of all) {
+        for (const trigger of currentTriggers) {
           if (trigger.collection !== name.collection || (trigger.database ?? '(default)') !== database)
             continue;
           const event = createdEvent(definition, after, randomUUID());
-          soon({ event, trigger, place, untilMs: clock.now() + KEPT_MS });
+          scheduleDelivery({ event, trigger, place, untilMs: clock.now() + RETRY_WINDOW_MS });
         }
       }
     },
-    inFlight: () => due.size + onWire.size + requests.beyond(),
+    inFlight: () => scheduledSends.size + activeDeliveries.size + requests.beyond(),
     clear() {
-      for (const immediate of due) clearImmediate(immediate);
-      for (const cancel of waiting) cancel();
-      due.clear();
-      waiting.clear();
-      onWire.clear();
+      for (const immediate of scheduledSends) clearImmediate(immediate);
+      for (const cancel of retryTimers) cancel();
+      scheduledSends.clear();
+      retryTimers.clear();
+      activeDeliveries.clear();
       requests.close();
       sender.close();
     },
@@ -173,7 +174,7 @@ function databaseOf(full: string): readonly string[] {
   return [project, database];
 }
 
-function reasonOf(answer: Outcome): string {
-  if (answer.kind === 'response') return `status ${answer.status}`;
-  return answer.kind === 'timeout' ? `no answer within ${DEADLINE_MS / 1_000} s` : answer.error;
+function reasonOf(result: AttemptOutcome): string {
+  if (result.kind === 'response') return `status ${result.status}`;
+  return result.kind === 'timeout' ? `no answer within ${DEADLINE_MS / 1_000} s` : result.error;
 }

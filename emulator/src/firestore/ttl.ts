@@ -20,7 +20,7 @@ export type TtlPolicy = Readonly<{ collectionGroup: string; field: string }>;
 type Policies = ReadonlyMap<string, FieldPath>;
 
 /** The real service is slower: "typically within 24 hours" (https://firebase.google.com/docs/firestore/ttl). */
-const SWEEP_MS = 3_600_000;
+const SWEEP_INTERVAL_MS = 3_600_000;
 
 /** Throws if a name or field path is invalid, or if a collection group has more than one TTL field. */
 export function parsePolicies(policies: readonly TtlPolicy[]): Policies {
@@ -49,63 +49,65 @@ export function expiringDatabase(
   const expiring = largeMap<string, Readonly<{ doc: Doc; atMs: number }>>();
   let sweep: Readonly<{ atMs: number; cancel: Cancel }> | undefined;
 
-  const noteAll = (changes: readonly Change[]): void => {
-    for (const change of changes) note(change);
-    if (expiring.size() === 0) disarm();
+  const trackChanges = (changes: readonly Change[]): void => {
+    for (const change of changes) trackExpiry(change);
+    if (expiring.size() === 0) cancelSweep();
     options.onWritten?.(changes);
   };
-  const store = database(name, clock, { ...options, onWritten: noteAll });
+  const store = database(name, clock, { ...options, onWritten: trackChanges });
 
-  function note({ name: { full }, after }: Change): void {
+  function trackExpiry({ name: { full }, after }: Change): void {
     const atMs = after && expiryOf(after, policies);
     if (after === undefined || atMs === undefined) {
       expiring.delete(full);
       return;
     }
     expiring.set(full, { doc: after, atMs });
-    arm(atMs);
+    scheduleSweep(atMs);
   }
 
   /**
    * Keeps a single timer, set to the first full hour at which a document is due. An overdue document is due at the next
    * full hour.
    */
-  function arm(dueMs: number): void {
-    const atMs = Math.max(Math.ceil(dueMs / SWEEP_MS), Math.floor(clock.now() / SWEEP_MS) + 1) * SWEEP_MS;
+  function scheduleSweep(dueMs: number): void {
+    const atMs =
+      Math.max(Math.ceil(dueMs / SWEEP_INTERVAL_MS), Math.floor(clock.now() / SWEEP_INTERVAL_MS) + 1) *
+      SWEEP_INTERVAL_MS;
     if (sweep !== undefined && sweep.atMs <= atMs) return;
-    disarm();
-    sweep = { atMs, cancel: clock.after(atMs - clock.now(), run) };
+    cancelSweep();
+    sweep = { atMs, cancel: clock.after(atMs - clock.now(), runSweep) };
   }
 
-  function disarm(): void {
+  function cancelSweep(): void {
     sweep?.cancel();
     sweep = undefined;
   }
 
-  function run(): void {
+  function runSweep(): void {
     sweep = undefined;
     for (const { doc, atMs } of expiring.values()) if (atMs <= clock.now()) void remove(doc);
-    for (const { atMs } of expiring.values()) arm(atMs);
+    for (const { atMs } of expiring.values()) scheduleSweep(atMs);
   }
 
-  function forget(): void {
+  function clearExpiries(): void {
     expiring.clear();
-    disarm();
+    cancelSweep();
   }
 
   async function remove({ name: { full }, updateTime }: Doc): Promise<void> {
-    const unchanged = { conditionType: 'updateTime', updateTime: toWire(updateTime) };
+    const unchangedPrecondition = { conditionType: 'updateTime', updateTime: toWire(updateTime) };
     const deletion = {
       operation: 'delete',
       delete: full,
       updateMask: null,
       updateTransforms: [],
-      currentDocument: unchanged,
+      currentDocument: unchangedPrecondition,
     };
     try {
       await store.commit([deletion], undefined);
     } catch (error) {
-      if (error instanceof StatusError && EXPECTED.has(error.code)) return;
+      if (error instanceof StatusError && EXPECTED_ERROR_CODES.has(error.code)) return;
       log(`firestore: the expired document ${full} could not be deleted: ${String(error)}`);
     }
   }
@@ -114,25 +116,25 @@ export function expiringDatabase(
     ...store,
     *restore(docs) {
       const open = yield* store.restore(docs);
-      let firstMs = Number.POSITIVE_INFINITY;
+      let earliestExpiryMs = Number.POSITIVE_INFINITY;
       yield* forEach(docs, (doc) => {
         const atMs = expiryOf(doc, policies);
         if (atMs === undefined) return;
         expiring.set(doc.name.full, { doc, atMs });
-        firstMs = Math.min(firstMs, atMs);
+        earliestExpiryMs = Math.min(earliestExpiryMs, atMs);
       });
       return (after) => {
         open(after);
-        if (expiring.size() > 0) arm(firstMs);
+        if (expiring.size() > 0) scheduleSweep(earliestExpiryMs);
       };
     },
     clear() {
       store.clear();
-      forget();
+      clearExpiries();
     },
     end(error) {
       store.end(error);
-      forget();
+      clearExpiries();
     },
   };
 }
@@ -141,7 +143,11 @@ export function expiringDatabase(
  * Expected deletion failures: the document was written or deleted in the meantime, or a transaction locked it for too
  * long.
  */
-const EXPECTED: ReadonlySet<number> = new Set([status.FAILED_PRECONDITION, status.NOT_FOUND, status.ABORTED]);
+const EXPECTED_ERROR_CODES: ReadonlySet<number> = new Set([
+  status.FAILED_PRECONDITION,
+  status.NOT_FOUND,
+  status.ABORTED,
+]);
 
 function expiryOf(doc: Doc, policies: Policies): number | undefined {
   const field = policies.get(collectionIdOf(doc.name));

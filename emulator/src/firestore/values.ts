@@ -51,53 +51,57 @@ export function fieldsOf(entries: Iterable<readonly [string, Value]>): Fields {
   return fields;
 }
 
-/** Validates a map of fields. Throws INVALID_ARGUMENT, with `where` as the location in the message. */
-export function checkFields(fields: Readonly<Record<string, WireValue>>, where: string, depth = 0): Fields {
+/** Validates a map of fields. Throws INVALID_ARGUMENT, with `location` as the location in the message. */
+export function checkFields(
+  fields: Readonly<Record<string, WireValue>>,
+  location: string,
+  depth = 0,
+): Fields {
   const checked: [string, Value][] = [];
   for (const [name, value] of Object.entries(fields)) {
-    checkFieldName(name, where);
-    checked.push([name, checkValue(value, `${where}.${name}`, depth + 1)]);
+    checkFieldName(name, location);
+    checked.push([name, checkValue(value, `${location}.${name}`, depth + 1)]);
   }
   return fieldsOf(checked);
 }
 
-export function checkFieldName(name: string, where: string): void {
-  if (name === '') throw invalidArgument(`${where}: a field name may not be empty`);
+export function checkFieldName(name: string, location: string): void {
+  if (name === '') throw invalidArgument(`${location}: a field name may not be empty`);
   if (isReserved(name)) {
-    throw invalidArgument(`${where}: the field name "${name}" matches the reserved pattern __.*__`);
+    throw invalidArgument(`${location}: the field name "${name}" matches the reserved pattern __.*__`);
   }
   if (Buffer.byteLength(name) > MAX_FIELD_NAME_BYTES) {
-    throw invalidArgument(`${where}: a field name is longer than ${MAX_FIELD_NAME_BYTES} bytes`);
+    throw invalidArgument(`${location}: a field name is longer than ${MAX_FIELD_NAME_BYTES} bytes`);
   }
 }
 
 /** Validates one value and truncates timestamps to microseconds, as the service does. Throws INVALID_ARGUMENT. */
-export function checkValue(wire: WireValue, where: string, depth = 0): Value {
-  if (!isKnown(wire)) {
-    throw invalidArgument(`${where}: a value of type ${wire?.valueType ?? '(not set)'} is not accepted`);
+export function checkValue(wire: WireValue, location: string, depth = 0): Value {
+  if (!hasKnownType(wire)) {
+    throw invalidArgument(`${location}: a value of type ${wire?.valueType ?? '(not set)'} is not accepted`);
   }
   const isNested = wire.valueType === 'mapValue' || wire.valueType === 'arrayValue';
   if (isNested && depth > MAX_DEPTH) {
-    throw invalidArgument(`${where}: maps and arrays nest deeper than ${MAX_DEPTH} levels`);
+    throw invalidArgument(`${location}: maps and arrays nest deeper than ${MAX_DEPTH} levels`);
   }
   switch (wire.valueType) {
     case 'timestampValue':
       return {
         valueType: 'timestampValue',
-        timestampValue: truncateToMicroseconds(wire.timestampValue, where),
+        timestampValue: truncateToMicroseconds(wire.timestampValue, location),
       };
     case 'geoPointValue':
-      return checkGeoPoint(wire.geoPointValue, where);
+      return checkGeoPoint(wire.geoPointValue, location);
     case 'referenceValue':
       if (/^projects\/[^/]+\/databases\/[^/]+\/documents(\/[^/]+\/[^/]+)+$/.test(wire.referenceValue))
         return wire;
-      throw invalidArgument(`${where}: "${wire.referenceValue}" is not the name of a document`);
+      throw invalidArgument(`${location}: "${wire.referenceValue}" is not the name of a document`);
     case 'arrayValue':
       return arrayOf(
-        wire.arrayValue.values.map((value, i) => checkElement(value, `${where}[${i}]`, depth + 1)),
+        wire.arrayValue.values.map((value, i) => checkElement(value, `${location}[${i}]`, depth + 1)),
       );
     case 'mapValue':
-      return checkMap(wire.mapValue.fields, where, depth);
+      return checkMap(wire.mapValue.fields, location, depth);
     // The most common types are copied to save memory, because the decoder's objects reserve space for two more
     // properties.
     case 'integerValue':
@@ -122,7 +126,7 @@ export function vectorOf(value: Value): readonly Value[] | undefined {
   return numbers?.valueType === 'arrayValue' ? numbers.arrayValue.values : undefined;
 }
 
-const KNOWN: ReadonlySet<string> = new Set<Value['valueType']>([
+const VALUE_TYPES: ReadonlySet<string> = new Set<Value['valueType']>([
   'nullValue',
   'booleanValue',
   'integerValue',
@@ -136,43 +140,46 @@ const KNOWN: ReadonlySet<string> = new Set<Value['valueType']>([
   'mapValue',
 ]);
 
-function isKnown(wire: WireValue): wire is Value {
-  return typeof wire?.valueType === 'string' && KNOWN.has(wire.valueType);
+function hasKnownType(wire: WireValue): wire is Value {
+  return typeof wire?.valueType === 'string' && VALUE_TYPES.has(wire.valueType);
 }
 
-function checkElement(wire: WireValue, where: string, depth: number): Value {
+function checkElement(wire: WireValue, location: string, depth: number): Value {
   if (wire?.valueType === 'arrayValue') {
-    throw invalidArgument(`${where}: an array may not directly contain another array`);
+    throw invalidArgument(`${location}: an array may not directly contain another array`);
   }
-  return checkValue(wire, where, depth);
+  return checkValue(wire, location, depth);
 }
 
-function checkGeoPoint(point: GeoPoint, where: string): Value {
+function checkGeoPoint(point: GeoPoint, location: string): Value {
   const { latitude, longitude } = point;
-  if (!(Math.abs(latitude) <= 90)) throw invalidArgument(`${where}: latitude ${latitude} is not within ±90`);
+  if (!(Math.abs(latitude) <= 90))
+    throw invalidArgument(`${location}: latitude ${latitude} is not within ±90`);
   if (!(Math.abs(longitude) <= 180)) {
-    throw invalidArgument(`${where}: longitude ${longitude} is not within ±180`);
+    throw invalidArgument(`${location}: longitude ${longitude} is not within ±180`);
   }
   return { valueType: 'geoPointValue', geoPointValue: { latitude, longitude } };
 }
 
 /** A vector is the only map that may contain a reserved field name. */
-function checkMap(fields: Readonly<Record<string, WireValue>>, where: string, depth: number): Value {
+function checkMap(fields: Readonly<Record<string, WireValue>>, location: string, depth: number): Value {
   if (!Object.hasOwn(fields, '__type__')) {
-    return { valueType: 'mapValue', mapValue: { fields: checkFields(fields, where, depth) } };
+    return { valueType: 'mapValue', mapValue: { fields: checkFields(fields, location, depth) } };
   }
-  const checked = fieldsOf(Object.entries(fields).map(([name, value]) => [name, checkValue(value, where)]));
+  const checked = fieldsOf(
+    Object.entries(fields).map(([name, value]) => [name, checkValue(value, location)]),
+  );
   const map: Value = { valueType: 'mapValue', mapValue: { fields: checked } };
   const numbers = vectorOf(map);
-  const legal =
+  const isValidVector =
     numbers !== undefined &&
     Object.keys(checked).length === 2 &&
     numbers.length > 0 &&
     numbers.length <= MAX_VECTOR_DIMENSIONS &&
     numbers.every((value) => value.valueType === 'doubleValue');
-  if (!legal) {
+  if (!isValidVector) {
     throw invalidArgument(
-      `${where}: a map with __type__ must be a vector of 1 to ${MAX_VECTOR_DIMENSIONS} doubles`,
+      `${location}: a map with __type__ must be a vector of 1 to ${MAX_VECTOR_DIMENSIONS} doubles`,
     );
   }
   return map;

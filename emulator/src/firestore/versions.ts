@@ -7,13 +7,13 @@ import type { Change } from './doc.ts';
 
 export type Versions = Readonly<{
   /** Opens a snapshot of the current state. */
-  open(): Taken;
+  open(): OpenSnapshot;
   /** Records the changes of one commit. */
   record(changes: readonly Change[]): void;
   kept(): number;
 }>;
 
-export type Taken = Readonly<{
+export type OpenSnapshot = Readonly<{
   /**
    * Returns the document's first change since the snapshot was taken. Its `before` is the version that the snapshot
    * shows.
@@ -33,33 +33,33 @@ export function versions(): Versions {
   let log: Version[] = [];
   let number = 0;
 
-  const firstSince = (name: string, taken: number): Change | undefined =>
-    byName.get(name)?.find((version) => version.number > taken)?.change;
+  const firstChangeSince = (name: string, snapshotNumber: number): Change | undefined =>
+    byName.get(name)?.find((version) => version.number > snapshotNumber)?.change;
 
   function prune(): void {
     // Snapshots are opened in the order of their numbers, so the first is the oldest.
     const [oldest = Number.POSITIVE_INFINITY] = open.values();
-    const needed = log.findIndex((version) => version.number > oldest);
-    const dropped = needed === -1 ? log.length : needed;
-    for (const { change } of log.slice(0, dropped)) {
+    const firstNeededIndex = log.findIndex((version) => version.number > oldest);
+    const dropCount = firstNeededIndex === -1 ? log.length : firstNeededIndex;
+    for (const { change } of log.slice(0, dropCount)) {
       const name = change.name.full;
       const rest = byName.get(name)?.slice(1) ?? [];
       if (rest.length === 0) byName.delete(name);
       else byName.set(name, rest);
     }
-    log = log.slice(dropped);
+    log = log.slice(dropCount);
   }
 
   return {
     open() {
       const token = {};
-      const taken = number;
-      open.set(token, taken);
+      const snapshotNumber = number;
+      open.set(token, snapshotNumber);
       return {
-        changeOf: (name) => firstSince(name, taken),
+        changeOf: (name) => firstChangeSince(name, snapshotNumber),
         *changes() {
           for (const name of byName.keys()) {
-            const change = firstSince(name, taken);
+            const change = firstChangeSince(name, snapshotNumber);
             if (change !== undefined) yield change;
           }
         },
@@ -74,9 +74,9 @@ export function versions(): Versions {
       if (open.size === 0) return;
       for (const change of changes) {
         const version = { number, change };
-        const known = byName.get(change.name.full);
-        if (known === undefined) byName.set(change.name.full, [version]);
-        else known.push(version);
+        const documentVersions = byName.get(change.name.full);
+        if (documentVersions === undefined) byName.set(change.name.full, [version]);
+        else documentVersions.push(version);
         log.push(version);
       }
     },

@@ -6,7 +6,7 @@
  */
 import type { Owner, Request } from './lock-types.ts';
 
-export type Resolve = Readonly<{
+export type DeadlockActions = Readonly<{
   /** Retries a request, which lets it skip requests that wait for its own owner. */
   retry(request: Request): void;
   abort(owner: Owner): void;
@@ -16,54 +16,55 @@ export type Resolve = Readonly<{
  * Returns a predicate that tests whether an owner waits for `to`, directly or transitively. Results are cached across
  * calls, so each owner is visited once. The predicate is valid until the graph changes.
  */
-export function reachersOf(to: Owner): (from: Owner) => boolean {
+export function createWaitsForCheck(to: Owner): (from: Owner) => boolean {
   // Fast path for the common case: no owner can wait for an owner that holds no locks and has no other request queued.
   if (!to.hasHeld && to.requests.size <= 1) return () => false;
-  const known = new Map<Owner, boolean>([[to, true]]);
+  const reachesTarget = new Map<Owner, boolean>([[to, true]]);
   return (from) => {
-    const seen = known.get(from);
-    if (seen !== undefined) return seen;
+    const cached = reachesTarget.get(from);
+    if (cached !== undefined) return cached;
     const cameFrom = new Map<Owner, Owner | undefined>([[from, undefined]]);
-    let found: Owner | undefined;
+    let lastOnPath: Owner | undefined;
     const queue: Owner[] = [from];
-    for (let next = queue.pop(); next !== undefined && found === undefined; next = queue.pop()) {
-      for (const { to: other } of stepsFrom(next)) {
-        if (known.get(other) === true) {
-          found = next;
+    for (let next = queue.pop(); next !== undefined && lastOnPath === undefined; next = queue.pop()) {
+      for (const { to: other } of edgesFrom(next)) {
+        if (reachesTarget.get(other) === true) {
+          lastOnPath = next;
           break;
         }
-        if (known.has(other) || cameFrom.has(other)) continue;
+        if (reachesTarget.has(other) || cameFrom.has(other)) continue;
         cameFrom.set(other, next);
         queue.push(other);
       }
     }
     // Cache the result. Either no visited owner reaches `to`, or every owner on the found path does.
-    if (found === undefined) for (const owner of cameFrom.keys()) known.set(owner, false);
-    for (let owner = found; owner !== undefined; owner = cameFrom.get(owner)) known.set(owner, true);
-    return found !== undefined;
+    if (lastOnPath === undefined) for (const owner of cameFrom.keys()) reachesTarget.set(owner, false);
+    for (let owner = lastOnPath; owner !== undefined; owner = cameFrom.get(owner))
+      reachesTarget.set(owner, true);
+    return lastOnPath !== undefined;
   };
 }
 
 /** Resolves every cycle that goes through the request's owner. */
-export function breakCycle(request: Request, resolve: Resolve): void {
+export function breakCycle(request: Request, actions: DeadlockActions): void {
   const retried = new Set<Request>();
   while (!request.settled) {
     const cycle = cycleThrough(request.owner);
     if (cycle === undefined) return;
-    const soft = cycle.find(({ edge, to }) => !edge.holders.has(to) && !retried.has(edge))?.edge;
-    if (soft !== undefined) {
-      retried.add(soft);
-      resolve.retry(soft);
+    const queueOnlyRequest = cycle.find(({ edge, to }) => !edge.holders.has(to) && !retried.has(edge))?.edge;
+    if (queueOnlyRequest !== undefined) {
+      retried.add(queueOnlyRequest);
+      actions.retry(queueOnlyRequest);
     } else {
-      resolve.abort(cycle.map(({ edge }) => edge.owner).reduce((a, b) => (b.age > a.age ? b : a)));
+      actions.abort(cycle.map(({ edge }) => edge.owner).reduce((a, b) => (b.age > a.age ? b : a)));
     }
   }
 }
 
-type Step = Readonly<{ edge: Request; to: Owner }>;
+type WaitEdge = Readonly<{ edge: Request; to: Owner }>;
 
-function cycleThrough(owner: Owner): readonly Step[] | undefined {
-  for (const step of stepsFrom(owner)) {
+function cycleThrough(owner: Owner): readonly WaitEdge[] | undefined {
+  for (const step of edgesFrom(owner)) {
     const rest = step.to === owner ? [] : pathBetween(step.to, owner);
     if (rest !== undefined) return [step, ...rest];
   }
@@ -71,25 +72,25 @@ function cycleThrough(owner: Owner): readonly Step[] | undefined {
 }
 
 /** Searches breadth first, so the result is a shortest path. */
-function pathBetween(from: Owner, to: Owner): readonly Step[] | undefined {
+function pathBetween(from: Owner, to: Owner): readonly WaitEdge[] | undefined {
   if (from.requests.size === 0) return undefined;
-  const cameBy = new Map<Owner, Step>();
+  const incomingEdges = new Map<Owner, WaitEdge>();
   const queue: Owner[] = [from];
   for (const node of queue) {
-    for (const step of stepsFrom(node)) {
-      if (step.to === from || cameBy.has(step.to)) continue;
-      cameBy.set(step.to, step);
-      if (step.to === to) return trace(cameBy, from, to);
+    for (const step of edgesFrom(node)) {
+      if (step.to === from || incomingEdges.has(step.to)) continue;
+      incomingEdges.set(step.to, step);
+      if (step.to === to) return tracePath(incomingEdges, from, to);
       queue.push(step.to);
     }
   }
   return undefined;
 }
 
-function trace(cameBy: ReadonlyMap<Owner, Step>, from: Owner, to: Owner): readonly Step[] {
-  const path: Step[] = [];
+function tracePath(incomingEdges: ReadonlyMap<Owner, WaitEdge>, from: Owner, to: Owner): readonly WaitEdge[] {
+  const path: WaitEdge[] = [];
   for (let node = to; node !== from; ) {
-    const step = cameBy.get(node);
+    const step = incomingEdges.get(node);
     if (step === undefined) break;
     path.unshift(step);
     node = step.edge.owner;
@@ -97,7 +98,7 @@ function trace(cameBy: ReadonlyMap<Owner, Step>, from: Owner, to: Owner): readon
   return path;
 }
 
-function* stepsFrom(node: Owner): Iterable<Step> {
+function* edgesFrom(node: Owner): Iterable<WaitEdge> {
   for (const edge of node.requests) {
     for (const to of edge.holders) yield { edge, to };
     for (const to of edge.ahead) if (!edge.holders.has(to)) yield { edge, to };

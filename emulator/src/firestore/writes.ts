@@ -6,7 +6,7 @@ import { invalidArgument } from '../edge/status.ts';
 import type { Change, Doc } from './doc.ts';
 import type { View } from './documents.ts';
 import { type FieldPath, getField, parseFieldPath, setField } from './field-path.ts';
-import { identicalFields } from './identical.ts';
+import { areFieldsIdentical } from './identical.ts';
 import type { IndexEntryCheck } from './index-entry-limits.ts';
 import { type DocumentName, parseDocument } from './names.ts';
 import {
@@ -91,11 +91,11 @@ export function planWrites(
 ): Plan {
   const changes = new Map<string, Change>();
   const transformCounts = new Map<string, number>();
-  const drafts = writes.map((write) => {
+  const partialResults = writes.map((write) => {
     const { name } = write;
-    const known = changes.get(name.full);
-    const before = known === undefined ? view.get(name) : known.before;
-    const current = known === undefined ? before : known.after;
+    const earlierChange = changes.get(name.full);
+    const before = earlierChange === undefined ? view.get(name) : earlierChange.before;
+    const current = earlierChange === undefined ? before : earlierChange.after;
     checkPrecondition(write.precondition, current, name.full, now);
     countTransforms(transformCounts, write);
     const { after, transformResults } = applyWrite(write, current, now, checkEntries);
@@ -105,7 +105,7 @@ export function planWrites(
   for (const [key, change] of changes) changes.set(key, withoutEmptyUpdate(change));
   return {
     changes: [...changes.values()].filter(({ before, after }) => before !== after),
-    results: drafts.map(({ name, deleted, transformResults }) => ({
+    results: partialResults.map(({ name, deleted, transformResults }) => ({
       updateTime: deleted ? undefined : (changes.get(name.full)?.after?.updateTime ?? now),
       transformResults,
       doc: changes.get(name.full)?.after,
@@ -135,7 +135,7 @@ function withoutEmptyUpdate(change: Change): Change {
     before !== undefined &&
     after !== undefined &&
     before.createTime === after.createTime &&
-    identicalFields(before.fields, after.fields);
+    areFieldsIdentical(before.fields, after.fields);
   return unchanged ? { ...change, after: before } : change;
 }
 

@@ -17,7 +17,8 @@ export function isPermitted({ bindings }: Policy, caller: string, permission: st
 
 function includesCaller(member: string, caller: string): boolean {
   if (member === 'allUsers' || member === 'allAuthenticatedUsers') return true;
-  const [member_, caller_] = [member.toLowerCase(), caller.toLowerCase()];
-  if (member_.startsWith('domain:')) return caller_.endsWith(`@${member_.slice('domain:'.length)}`);
-  return member_ === caller_;
+  const [lowerMember, lowerCaller] = [member.toLowerCase(), caller.toLowerCase()];
+  if (lowerMember.startsWith('domain:'))
+    return lowerCaller.endsWith(`@${lowerMember.slice('domain:'.length)}`);
+  return lowerMember === lowerCaller;
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { caller as grpcCaller } from '../edge/grpc-call.ts';
+import { createGrpcClient as grpcCaller } from '../edge/grpc-call.ts';
 import { cloudTasksDefinition, pubsubServiceDefinitions } from '../edge/protos.ts';
 import { startStack } from '../stack/stack.ts';
 import { seedFrom } from '../seed/seed.ts';

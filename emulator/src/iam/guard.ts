@@ -9,29 +9,36 @@ import { isPermitted } from './access.ts';
 import type { IamPorts } from './methods.ts';
 
 /** Maps each method to its required permissions and the request fields that name the resources. */
-export type Needs = Readonly<Record<string, readonly Need[]>>;
-export type Need = Readonly<{ permission: string; path: string }>;
+export type MethodRequirements = Readonly<Record<string, readonly Requirement[]>>;
+export type Requirement = Readonly<{ permission: string; path: string }>;
 
-export const need = (permission: string, path: string): Need => ({ permission, path });
+export const requirePermission = (permission: string, path: string): Requirement => ({ permission, path });
 
 /** Returns an error if the call is not permitted. */
-export type Check = (method: string, request: unknown) => Error | undefined;
+export type PermissionCheck = (method: string, request: unknown) => Error | undefined;
 
-export type CheckPorts = IamPorts &
+export type PermissionCheckPorts = IamPorts &
   Readonly<{
-    needs: Needs;
+    needs: MethodRequirements;
     /** Maps a resource name from a request to the resource whose policy applies, or to '' if there is none. */
     owner: (name: string, permission: string) => string;
     refusal: (permission: string, resource: string) => Error;
   }>;
 
-export function checkCalls({ needs, policies, resource, caller, owner, refusal }: CheckPorts): Check {
+export function createPermissionCheck({
+  needs,
+  policies,
+  resource,
+  caller,
+  owner,
+  refusal,
+}: PermissionCheckPorts): PermissionCheck {
   return (method, request) => {
     const member = caller();
     if (member === undefined) return undefined;
     for (const { permission, path } of needs[method] ?? []) {
       const name = owner(valueAt(request, path), permission);
-      const holder = name === '' ? undefined : holderOf(() => resource(name).holder);
+      const holder = name === '' ? undefined : tryFindHolder(() => resource(name).holder);
       // If the resource does not exist, the method itself reports that.
       if (holder !== undefined && !isPermitted(policies.get(holder), member, permission)) {
         return refusal(permission, name);
@@ -41,7 +48,7 @@ export function checkCalls({ needs, policies, resource, caller, owner, refusal }
   };
 }
 
-function holderOf(find: () => object): object | undefined {
+function tryFindHolder(find: () => object): object | undefined {
   try {
     return find();
   } catch {
@@ -61,7 +68,7 @@ function valueAt(request: unknown, path: string): string {
  * Returns an interceptor that checks permissions before each handler. `inner` is another interceptor to combine it
  * with.
  */
-export function guardCalls(check: Check, inner?: Intercept): Intercept {
+export function guardCalls(check: PermissionCheck, inner?: Intercept): Intercept {
   return (name, definition, handler, cut) => {
     const guarded = definition.requestStream
       ? guardStream(check, name, handler)
@@ -72,23 +79,31 @@ export function guardCalls(check: Check, inner?: Intercept): Intercept {
 
 type UnaryHandler = (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => void;
 
-function guardUnary(check: Check, name: string, plain: UntypedHandleCall): UntypedHandleCall {
-  const handler = plain as UnaryHandler;
+function guardUnary(
+  check: PermissionCheck,
+  name: string,
+  untypedHandler: UntypedHandleCall,
+): UntypedHandleCall {
+  const handler = untypedHandler as UnaryHandler;
   return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>): void => {
-    const refused = check(name, call.request);
-    if (refused === undefined) handler(call, callback);
-    else callback(refused);
+    const denial = check(name, call.request);
+    if (denial === undefined) handler(call, callback);
+    else callback(denial);
   };
 }
 
 /** A stream is authorized by its first request, which names the resource. */
-function guardStream(check: Check, name: string, plain: UntypedHandleCall): UntypedHandleCall {
-  const handler = plain as (call: ServerDuplexStream<unknown, unknown>) => void;
+function guardStream(
+  check: PermissionCheck,
+  name: string,
+  untypedHandler: UntypedHandleCall,
+): UntypedHandleCall {
+  const handler = untypedHandler as (call: ServerDuplexStream<unknown, unknown>) => void;
   return (call: ServerDuplexStream<unknown, unknown>): void => {
-    onFirstRequest(call, (request, goOn) => {
-      const refused = check(name, request);
-      if (refused === undefined) goOn(() => handler(call));
-      else failStream(call, refused);
+    onFirstRequest(call, (request, proceed) => {
+      const denial = check(name, request);
+      if (denial === undefined) proceed(() => handler(call));
+      else failStream(call, denial);
     });
   };
 }

@@ -7,43 +7,43 @@ import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError, unimplemented } from '../edge/status.ts';
 import { isPermitted } from './access.ts';
 import type { Policies } from './policies.ts';
-import type { GivenPolicy, Policy } from './policy.ts';
+import type { PolicyInput, Policy } from './policy.ts';
 import { PERMISSIONS, type Collection } from './roles.ts';
 
 /** Returns the current caller as a policy member string. Undefined means that everything is permitted. */
-export type CallerNow = () => string | undefined;
+export type GetCaller = () => string | undefined;
 
 export type IamPorts = Readonly<{
   policies: Policies;
   /** Returns the object that represents the resource. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   resource(name: string): Readonly<{ collection: Collection; holder: object }>;
-  caller: CallerNow;
+  caller: GetCaller;
 }>;
 
-type ByResource = Readonly<{ resource: string }>;
-type SetRequest = ByResource &
-  Readonly<{ policy: GivenPolicy | null; updateMask: Readonly<{ paths: readonly string[] }> | null }>;
-type TestRequest = ByResource & Readonly<{ permissions: readonly string[] }>;
+type ResourceRequest = Readonly<{ resource: string }>;
+type SetRequest = ResourceRequest &
+  Readonly<{ policy: PolicyInput | null; updateMask: Readonly<{ paths: readonly string[] }> | null }>;
+type TestRequest = ResourceRequest & Readonly<{ permissions: readonly string[] }>;
 
 /** The fields that an update mask may name. An empty mask means all of them. */
-const CHANGEABLE: readonly string[] = ['bindings', 'etag', 'version'];
+const UPDATABLE_FIELDS: readonly string[] = ['bindings', 'etag', 'version'];
 
 export function iamMethods({ policies, resource, caller }: IamPorts) {
   return {
-    getIamPolicy: ({ resource: name }: ByResource): Policy => policies.get(resource(name).holder),
+    getIamPolicy: ({ resource: name }: ResourceRequest): Policy => policies.get(resource(name).holder),
 
     setIamPolicy: ({ resource: name, policy, updateMask }: SetRequest): Policy => {
       const { holder } = resource(name);
-      const unknown = updateMask?.paths.find((path) => !CHANGEABLE.includes(path));
-      if (unknown !== undefined)
-        throw invalidArgument(`Invalid update_mask: policies have no field ${unknown} to change.`);
-      const given = policy ?? {};
-      if (caller() !== undefined && given.bindings?.some(({ condition }) => condition)) {
+      const unknownField = updateMask?.paths.find((path) => !UPDATABLE_FIELDS.includes(path));
+      if (unknownField !== undefined)
+        throw invalidArgument(`Invalid update_mask: policies have no field ${unknownField} to change.`);
+      const newPolicy = policy ?? {};
+      if (caller() !== undefined && newPolicy.bindings?.some(({ condition }) => condition)) {
         throw unimplemented(
           'conditions of bindings are not evaluated by this server, which enforces policies',
         );
       }
-      return policies.set(holder, given);
+      return policies.set(holder, newPolicy);
     },
 
     /** For a missing resource, returns no permissions instead of an error (google/iam/v1/iam_policy.proto). */
@@ -53,9 +53,9 @@ export function iamMethods({ policies, resource, caller }: IamPorts) {
     }: TestRequest): { permissions: readonly string[] } => {
       const found = findResource(() => resource(name));
       if (found === undefined) return { permissions: [] };
-      const known: readonly string[] = PERMISSIONS[found.collection];
+      const validPermissions: readonly string[] = PERMISSIONS[found.collection];
       for (const permission of permissions) {
-        if (!known.includes(permission)) {
+        if (!validPermissions.includes(permission)) {
           throw invalidArgument(`Permission ${permission} is not valid for this resource.`);
         }
       }

@@ -4,16 +4,16 @@
  */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
-import { checkedBindings, versionOf, type GivenPolicy, type Policy } from './policy.ts';
+import { validateBindings, versionOf, type PolicyInput, type Policy } from './policy.ts';
 
 export type Policies = Readonly<{
   /** Returns an empty policy if none was set. */
   get(resource: object): Policy;
   /**
-   * Throws the errors of `checkedBindings`. Throws ABORTED if `etag` is given and is stale, which means that another
+   * Throws the errors of `validateBindings`. Throws ABORTED if `etag` is given and is stale, which means that another
    * caller changed the policy after it was read.
    */
-  set(resource: object, given: GivenPolicy): Policy;
+  set(resource: object, input: PolicyInput): Policy;
   /** Returns undefined if no policy was set. */
   find(resource: object): Policy | undefined;
   /** Stores a saved policy unchanged, including its etag. */
@@ -21,10 +21,10 @@ export type Policies = Readonly<{
 }>;
 
 /** The policy that the service returns if none was set. Its etag is ACAB in base64. */
-const UNSET: Policy = { version: 0, bindings: [], etag: Buffer.from('ACAB', 'base64') };
+const EMPTY_POLICY: Policy = { version: 0, bindings: [], etag: Buffer.from('ACAB', 'base64') };
 
 export function createPolicies(now: () => number): Policies {
-  const held = new WeakMap<object, Policy>();
+  const policyByResource = new WeakMap<object, Policy>();
   let lastMicros = 0n;
   // Uses the service's etag format: the byte 7, then a microsecond timestamp that increases with every change.
   const freshEtag = (): Buffer => {
@@ -34,25 +34,25 @@ export function createPolicies(now: () => number): Policies {
     etag.writeBigUInt64BE((7n << 56n) | lastMicros);
     return etag;
   };
-  const get = (resource: object): Policy => held.get(resource) ?? UNSET;
+  const get = (resource: object): Policy => policyByResource.get(resource) ?? EMPTY_POLICY;
   return {
     get,
-    find: (resource) => held.get(resource),
-    set(resource, given) {
-      const bindings = checkedBindings(given);
+    find: (resource) => policyByResource.get(resource),
+    set(resource, input) {
+      const bindings = validateBindings(input);
       const { etag } = get(resource);
-      const expected = given.etag ?? Buffer.alloc(0);
-      if (expected.length > 0 && !etag.equals(expected)) throw changed(expected, etag);
+      const expected = input.etag ?? Buffer.alloc(0);
+      if (expected.length > 0 && !etag.equals(expected)) throw etagMismatchError(expected, etag);
       const policy = { version: versionOf(bindings), bindings, etag: freshEtag() };
-      held.set(resource, policy);
+      policyByResource.set(resource, policy);
       return policy;
     },
-    restore: (resource, policy) => void held.set(resource, policy),
+    restore: (resource, policy) => void policyByResource.set(resource, policy),
   };
 }
 
 /** Uses the service's wording: https://github.com/pulumi/pulumi-google-native/issues/862 */
-const changed = (expected: Buffer, etag: Buffer): StatusError =>
+const etagMismatchError = (expected: Buffer, etag: Buffer): StatusError =>
   new StatusError(
     status.ABORTED,
     `There were concurrent policy changes. Please retry the whole read-modify-write with exponential backoff. The request's ETag '${expected.toString('base64')}' did not match the current policy's ETag '${etag.toString('base64')}'.`,

@@ -23,7 +23,7 @@ export type Binding = Readonly<{
 export type Policy = Readonly<{ version: number; bindings: readonly Binding[]; etag: Buffer }>;
 
 /** A policy as it appears in a request. */
-export type GivenPolicy = Readonly<{
+export type PolicyInput = Readonly<{
   version?: number;
   bindings?: readonly Binding[];
   auditConfigs?: readonly object[];
@@ -33,15 +33,15 @@ export type GivenPolicy = Readonly<{
 /** The maximum number of members across all bindings, counting repeats (google/iam/v1/policy.proto). */
 const MAX_MEMBERS = 1_500;
 const VERSIONS: readonly number[] = [0, 1, 3];
-const MEMBER =
+const MEMBER_PATTERN =
   /^(?:allUsers|allAuthenticatedUsers|(?:user|serviceAccount|group):[^@\s]+@[^@\s]+|serviceAccount:[^@\s]+\.svc\.id\.goog\[[^/\s]+\/[^/\s]+\]|domain:[^@\s]+|deleted:\S+|principal(?:Set)?:\/\/\S+|project(?:Owner|Editor|Viewer):\S+)$/;
 
 /**
  * Validates a policy and returns its bindings. Throws INVALID_ARGUMENT for an invalid policy and UNIMPLEMENTED for
  * audit configs.
  */
-export function checkedBindings(given: GivenPolicy): readonly Binding[] {
-  const { version = 0, bindings = [], auditConfigs = [] } = given;
+export function validateBindings(input: PolicyInput): readonly Binding[] {
+  const { version = 0, bindings = [], auditConfigs = [] } = input;
   if (auditConfigs.length > 0) throw unimplemented('policy.audit_configs is not implemented by this server');
   if (!VERSIONS.includes(version))
     throw invalidArgument(`Invalid policy version: ${version}. It must be 0, 1 or 3.`);
@@ -67,7 +67,7 @@ function checkBinding({ role, members, condition }: Binding, version: number): v
 }
 
 function checkMember(member: string): void {
-  if (MEMBER.test(member)) return;
+  if (MEMBER_PATTERN.test(member)) return;
   throw invalidArgument(
     `The member ${member} is of an unknown type. Please set a valid type prefix for the member.`,
   );

@@ -33,31 +33,31 @@ export const PERMISSIONS = {
 
 export type Collection = keyof typeof PERMISSIONS;
 
-const ALL: readonly string[] = Object.values(PERMISSIONS).flat();
-const PUBSUB = ALL.filter((name) => name.startsWith('pubsub.'));
-const QUEUES = ALL.filter((name) => name.startsWith('cloudtasks.queues.'));
-const TASKS = ALL.filter((name) => name.startsWith('cloudtasks.'));
+const ALL_PERMISSIONS: readonly string[] = Object.values(PERMISSIONS).flat();
+const PUBSUB_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('pubsub.'));
+const QUEUE_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('cloudtasks.queues.'));
+const CLOUD_TASKS_PERMISSIONS = ALL_PERMISSIONS.filter((name) => name.startsWith('cloudtasks.'));
 const withoutPolicies = (names: readonly string[]): readonly string[] =>
   names.filter((name) => !name.endsWith('IamPolicy'));
-const readers = (names: readonly string[]): readonly string[] =>
+const readOnlyPermissions = (names: readonly string[]): readonly string[] =>
   names.filter((name) => /\.(?:get|list|listRevisions|validate|fullView)$/.test(name));
 
 const ROLES: Readonly<Record<string, readonly string[]>> = {
-  'roles/owner': ALL,
-  'roles/editor': withoutPolicies(ALL),
-  'roles/viewer': readers(ALL),
-  'roles/pubsub.admin': PUBSUB,
-  'roles/pubsub.editor': withoutPolicies(PUBSUB),
-  'roles/pubsub.viewer': readers(PUBSUB),
+  'roles/owner': ALL_PERMISSIONS,
+  'roles/editor': withoutPolicies(ALL_PERMISSIONS),
+  'roles/viewer': readOnlyPermissions(ALL_PERMISSIONS),
+  'roles/pubsub.admin': PUBSUB_PERMISSIONS,
+  'roles/pubsub.editor': withoutPolicies(PUBSUB_PERMISSIONS),
+  'roles/pubsub.viewer': readOnlyPermissions(PUBSUB_PERMISSIONS),
   'roles/pubsub.publisher': ['pubsub.topics.publish'],
   'roles/pubsub.subscriber': [
     'pubsub.snapshots.seek',
     'pubsub.subscriptions.consume',
     'pubsub.topics.attachSubscription',
   ],
-  'roles/cloudtasks.admin': TASKS,
-  'roles/cloudtasks.viewer': readers(TASKS),
-  'roles/cloudtasks.queueAdmin': QUEUES,
+  'roles/cloudtasks.admin': CLOUD_TASKS_PERMISSIONS,
+  'roles/cloudtasks.viewer': readOnlyPermissions(CLOUD_TASKS_PERMISSIONS),
+  'roles/cloudtasks.queueAdmin': QUEUE_PERMISSIONS,
   'roles/cloudtasks.enqueuer': ['cloudtasks.tasks.create', 'cloudtasks.tasks.fullView'],
   'roles/cloudtasks.taskDeleter': ['cloudtasks.tasks.delete'],
   'roles/cloudtasks.taskRunner': ['cloudtasks.tasks.fullView', 'cloudtasks.tasks.run'],
@@ -66,11 +66,11 @@ const ROLES: Readonly<Record<string, readonly string[]>> = {
 /** Returns an empty list for an unknown role. */
 export const permissionsOf = (role: string): readonly string[] => ROLES[role] ?? [];
 
-const CUSTOM = /^(?:projects|organizations)\/[^/\s]+\/roles\/[\w.]+$/;
-const OURS = /^roles\/(?:pubsub|cloudtasks)\./;
+const CUSTOM_ROLE = /^(?:projects|organizations)\/[^/\s]+\/roles\/[\w.]+$/;
+const EMULATED_SERVICE_ROLE = /^roles\/(?:pubsub|cloudtasks)\./;
 
 /** Whether the role can be used in a binding. For roles of other services, only the name format is checked. */
 export function isRole(role: string): boolean {
-  if (Object.hasOwn(ROLES, role) || CUSTOM.test(role)) return true;
-  return /^roles\/[a-zA-Z][\w.]*$/.test(role) && !OURS.test(role);
+  if (Object.hasOwn(ROLES, role) || CUSTOM_ROLE.test(role)) return true;
+  return /^roles\/[a-zA-Z][\w.]*$/.test(role) && !EMULATED_SERVICE_ROLE.test(role);
 }

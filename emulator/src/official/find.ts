@@ -39,23 +39,25 @@ export function findOfficial<S extends OfficialService = OfficialService>({
   env = process.env,
 }: FindOptions<S> = {}): FoundOfficial<S> | MissingOfficial {
   let root: { path: string | undefined } | undefined;
-  const onceRoot = (): string | undefined => (root ??= { path: sdkRoot(env) }).path;
-  const searched = services.map((service) => ({ service, jar: findJar(service, env, onceRoot) }));
+  const cachedSdkRoot = (): string | undefined => (root ??= { path: sdkRoot(env) }).path;
+  const searchResults = services.map((service) => ({ service, jar: findJar(service, env, cachedSdkRoot) }));
 
-  const problems = searched.flatMap(({ jar }) => ('wrong' in jar ? [jar.wrong] : []));
-  const absent = searched.filter(({ jar }) => !('wrong' in jar) && jar.path === undefined);
-  if (absent.length > 0) {
-    const titles = absent.map(({ service }) => TITLES[service]).join(' and ');
-    const components = absent.map(({ service }) => COMPONENTS[service]).join(' ');
+  const problems = searchResults.flatMap(({ jar }) => ('wrong' in jar ? [jar.wrong] : []));
+  const notInstalled = searchResults.filter(({ jar }) => !('wrong' in jar) && jar.path === undefined);
+  if (notInstalled.length > 0) {
+    const titles = notInstalled.map(({ service }) => TITLES[service]).join(' and ');
+    const components = notInstalled.map(({ service }) => COMPONENTS[service]).join(' ');
     problems.push(
-      `Google's ${titles} emulator${absent.length > 1 ? 's are' : ' is'} not installed: ` +
-        `${onceRoot() === undefined ? 'install the Google Cloud CLI, then ' : ''}gcloud components install ${components}`,
+      `Google's ${titles} emulator${notInstalled.length > 1 ? 's are' : ' is'} not installed: ` +
+        `${cachedSdkRoot() === undefined ? 'install the Google Cloud CLI, then ' : ''}gcloud components install ${components}`,
     );
   }
   const java = findJava(env);
   if (typeof java === 'string') problems.push(java);
   if (problems.length > 0 || typeof java === 'string') return { ok: false, missing: problems.join('; ') };
-  const jars = searched.map(({ service, jar }) => [service, 'path' in jar ? (jar.path ?? '') : ''] as const);
+  const jars = searchResults.map(
+    ({ service, jar }) => [service, 'path' in jar ? (jar.path ?? '') : ''] as const,
+  );
   const versions = jars.map(
     ([service, path]) => `${TITLES[service]} ${jarVersion(path, COMPONENTS[service]) ?? '(unknown version)'}`,
   );

@@ -25,7 +25,7 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   const official = findOfficial();
   if (!official.ok) return t.skip(official.missing);
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const written = await startFirebase(t, official, FIREBASE, PROJECT_FOLDER);
+  const firebaseOutput = await startFirebase(t, official, FIREBASE, PROJECT_FOLDER);
   process.env['PUBSUB_EMULATOR_HOST'] = '127.0.0.1:8690';
   process.env['FIRESTORE_EMULATOR_HOST'] = '127.0.0.1:8691';
   const toolkit = run(t, ['--toolkit', '--external', '--json', '--port-base', '0']);
@@ -36,25 +36,25 @@ void test('a Firebase function gets messages that the toolkit has delayed, order
   const publish = (text: string, attributes: Record<string, string>): Promise<string> =>
     pubsub.topic('pipeline-in').publishMessage({ data: Buffer.from(text), attributes });
   // Google's emulator assigns message IDs in publish order.
-  const arrivals = async (count: number) => {
+  const waitForArrivals = async (count: number) => {
     const read = async () => (await firestore.collection('arrivals').get()).docs;
     await until(
       async () => (await read()).length >= count,
-      () => `${count} messages have arrived\n${written()}\n${toolkit.err()}`,
+      () => `${count} messages have arrived\n${firebaseOutput()}\n${toolkit.err()}`,
     );
     return (await read()).toSorted((a, b) => Number(a.id) - Number(b.id));
   };
 
   await publish('once', { dedupId: 'order-1' });
   await publish('once', { dedupId: 'order-1' });
-  await arrivals(1);
+  await waitForArrivals(1);
   await publish('second', { sequenceKey: 'customer-7', sequence: '2' });
   await publish('first', { sequenceKey: 'customer-7', sequence: '1' });
-  await arrivals(3);
+  await waitForArrivals(3);
   const dueMs = Date.now() + DELAY_SECONDS * 1_000;
   await publish('later', { deliverAt: new Date(dueMs).toISOString() });
 
-  const arrived = await arrivals(4);
+  const arrived = await waitForArrivals(4);
   assert.deepEqual(
     arrived.map((each) => each.get('text')),
     ['once', 'first', 'second', 'later'],

@@ -8,18 +8,18 @@ import { delimiter, dirname, join } from 'node:path';
 
 /** Returns undefined if gcloud is not installed. */
 export function sdkRoot(env: NodeJS.ProcessEnv): string | undefined {
-  const named = env['CLOUDSDK_ROOT_DIR'];
-  if (named !== undefined && named !== '') return named;
+  const configuredRoot = env['CLOUDSDK_ROOT_DIR'];
+  if (configuredRoot !== undefined && configuredRoot !== '') return configuredRoot;
   const gcloud = (env['PATH'] ?? '')
     .split(delimiter)
     .map((folder) => join(folder, process.platform === 'win32' ? 'gcloud.cmd' : 'gcloud'))
     .find((file) => existsSync(file));
   if (gcloud === undefined) return undefined;
   const root = dirname(dirname(realpathSync(gcloud)));
-  return existsSync(join(root, 'platform')) ? root : asked(gcloud, env);
+  return existsSync(join(root, 'platform')) ? root : queryGcloudSdkRoot(gcloud, env);
 }
 
-function asked(gcloud: string, env: NodeJS.ProcessEnv): string | undefined {
+function queryGcloudSdkRoot(gcloud: string, env: NodeJS.ProcessEnv): string | undefined {
   const { status, stdout } = spawnSync(gcloud, ['info', '--format=value(installation.sdk_root)'], {
     env,
     encoding: 'utf8',

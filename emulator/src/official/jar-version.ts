@@ -4,8 +4,8 @@ import { basename, join, sep } from 'node:path';
 
 /** Returns undefined if neither source has a version. */
 export function jarVersion(jar: string, component: string): string | undefined {
-  const named = /-v?(\d+(?:\.\d+)+)(?:-all)?\.jar$/.exec(basename(jar))?.[1];
-  if (named !== undefined) return named;
+  const versionInName = /-v?(\d+(?:\.\d+)+)(?:-all)?\.jar$/.exec(basename(jar))?.[1];
+  if (versionInName !== undefined) return versionInName;
   const [root] = jar.split(`${sep}platform${sep}`, 1);
   if (root === undefined || root === jar) return undefined;
   try {

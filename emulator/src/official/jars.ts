@@ -44,22 +44,22 @@ export function findJar(
   sdkRoot: () => string | undefined,
 ): JarSearch {
   const { variable, name, sdkFolder } = JARS[service];
-  const named = env[variable];
-  if (named !== undefined && named !== '') {
-    const path = jarOfNamed(named, name);
+  const configuredPath = env[variable];
+  if (configuredPath !== undefined && configuredPath !== '') {
+    const path = resolveJar(configuredPath, name);
     return path === undefined
-      ? { wrong: `${variable} does not point to the emulator's jar: ${named}` }
+      ? { wrong: `${variable} does not point to the emulator's jar: ${configuredPath}` }
       : { path };
   }
-  const cached = inFirebaseCache(env, name);
+  const cached = findInFirebaseCache(env, name);
   if (cached !== undefined) return { path: cached };
   const root = sdkRoot();
-  const installed = root === undefined ? undefined : newest(join(root, 'platform', sdkFolder), name);
+  const installed = root === undefined ? undefined : newestJarIn(join(root, 'platform', sdkFolder), name);
   return installed === undefined ? {} : { path: installed };
 }
 
 /** Resolves a path to a jar or a launcher script. A script's jar is in the same folder or in `../lib`. */
-function jarOfNamed(path: string, name: RegExp): string | undefined {
+function resolveJar(path: string, name: RegExp): string | undefined {
   let file: string;
   try {
     file = realpathSync(path);
@@ -67,38 +67,38 @@ function jarOfNamed(path: string, name: RegExp): string | undefined {
     return undefined;
   }
   if (file.endsWith('.jar')) return statSync(file).isFile() ? file : undefined;
-  return newest(dirname(file), name) ?? newest(join(dirname(file), '..', 'lib'), name);
+  return newestJarIn(dirname(file), name) ?? newestJarIn(join(dirname(file), '..', 'lib'), name);
 }
 
 /**
  * firebase-tools stores the Firestore jar directly in the cache folder, and the Pub/Sub jar in one subfolder per
  * version.
  */
-function inFirebaseCache(env: NodeJS.ProcessEnv, name: RegExp): string | undefined {
+function findInFirebaseCache(env: NodeJS.ProcessEnv, name: RegExp): string | undefined {
   const cache = env['FIREBASE_EMULATORS_PATH'] || join(homedir(), '.cache', 'firebase', 'emulators');
-  const folders = entries(cache).filter((entry) => /^pubsub-emulator-[\d.]+$/.test(entry));
+  const folders = listFolder(cache).filter((entry) => /^pubsub-emulator-[\d.]+$/.test(entry));
   const libraries = folders.map((folder) => join(cache, folder, 'pubsub-emulator', 'lib'));
-  return latest([cache, ...libraries].flatMap((folder) => matches(folder, name)));
+  return pickHighestVersion([cache, ...libraries].flatMap((folder) => listMatchingFiles(folder, name)));
 }
 
-function newest(folder: string, name: RegExp): string | undefined {
-  return latest(matches(folder, name));
+function newestJarIn(folder: string, name: RegExp): string | undefined {
+  return pickHighestVersion(listMatchingFiles(folder, name));
 }
 
-function matches(folder: string, name: RegExp): readonly string[] {
-  return entries(folder)
+function listMatchingFiles(folder: string, name: RegExp): readonly string[] {
+  return listFolder(folder)
     .filter((entry) => name.test(entry))
     .map((entry) => join(folder, entry));
 }
 
 /** Returns the path with the highest version in its file name, compared numerically. */
-function latest(paths: readonly string[]): string | undefined {
+function pickHighestVersion(paths: readonly string[]): string | undefined {
   return [...paths]
-    .sort((one, other) => basename(one).localeCompare(basename(other), 'en', { numeric: true }))
+    .sort((left, right) => basename(left).localeCompare(basename(right), 'en', { numeric: true }))
     .at(-1);
 }
 
-function entries(folder: string): readonly string[] {
+function listFolder(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {

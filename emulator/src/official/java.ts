@@ -9,14 +9,14 @@ import { join } from 'node:path';
 export type Java = Readonly<{ command: string; version: number }>;
 
 /** The oldest Java that runs both jars. Firestore 1.19.9 has version 55 class files, which need Java 11. */
-const LEAST_VERSION = 11;
+const MIN_JAVA_VERSION = 11;
 
 /** Returns a one-line error message if no suitable Java is found. */
 export function findJava(env: NodeJS.ProcessEnv): Java | string {
   const home = env['JAVA_HOME'];
-  const own = home === undefined || home === '' ? undefined : join(home, 'bin', executable('java'));
-  if (own !== undefined && !existsSync(own)) return `JAVA_HOME has no bin/java: ${home}`;
-  const command = own ?? 'java';
+  const javaInHome = home === undefined || home === '' ? undefined : join(home, 'bin', executable('java'));
+  if (javaInHome !== undefined && !existsSync(javaInHome)) return `JAVA_HOME has no bin/java: ${home}`;
+  const command = javaInHome ?? 'java';
   const { error, stderr } = spawnSync(command, ['-version'], {
     env,
     encoding: 'utf8',
@@ -24,15 +24,15 @@ export function findJava(env: NodeJS.ProcessEnv): Java | string {
     timeout: 30_000,
   });
   if (error !== undefined) {
-    return own === undefined
-      ? `Java is not on the PATH. Install Java ${LEAST_VERSION} or later.`
+    return javaInHome === undefined
+      ? `Java is not on the PATH. Install Java ${MIN_JAVA_VERSION} or later.`
       : `${command} cannot be run: ${error.message}`;
   }
   // The version looks like "17.0.15", or like "1.8.0_402" up to Java 8.
   const version = Number(/ version "(?:1\.)?(\d+)/.exec(stderr)?.[1]);
   if (Number.isNaN(version)) return `${command} -version did not print a version: ${firstLine(stderr)}`;
-  if (version < LEAST_VERSION) {
-    return `${command} is Java ${version}, but Google's emulators need Java ${LEAST_VERSION} or later.`;
+  if (version < MIN_JAVA_VERSION) {
+    return `${command} is Java ${version}, but Google's emulators need Java ${MIN_JAVA_VERSION} or later.`;
   }
   return { command, version };
 }

@@ -27,7 +27,7 @@ export type LaunchOptions = Readonly<{
   kernel?: boolean;
 }>;
 
-export type Launched = Readonly<{
+export type LaunchedProcess = Readonly<{
   pid: number | undefined;
   /** The PID of the guard, which kills the emulator when this process exits. Undefined on Windows. */
   guardPid: number | undefined;
@@ -46,48 +46,48 @@ export class PortInUseError extends Error {
 }
 
 /** Ten times the cold start time on a slow, loaded two-core machine, rounded up. */
-const LIMIT_MS = 180_000;
+const STARTUP_TIMEOUT_MS = 180_000;
 const GRACE_MS = 3_000;
 const POLL_MS = 10;
-const KEPT_LINES = 20;
-const IN_USE = /BindException|Address already in use/;
-const TOO_NEW = /UnsupportedClassVersionError/;
+const MAX_RECENT_LINES = 20;
+const PORT_IN_USE_PATTERN = /BindException|Address already in use/;
+const JAVA_TOO_OLD_PATTERN = /UnsupportedClassVersionError/;
 
 /** Rejects with PortInUseError, or with a one-line error that ends with the emulator's last output lines. */
-export async function launch(options: LaunchOptions): Promise<Launched> {
+export async function launch(options: LaunchOptions): Promise<LaunchedProcess> {
   const { title, command, args, port, readyLine, answers, log } = options;
-  const { limitMs = LIMIT_MS, timer = nodeTimer } = options;
+  const { limitMs = STARTUP_TIMEOUT_MS, timer = nodeTimer } = options;
   const { child, guard } = spawnTied(command, args, options.kernel);
-  const said = Promise.withResolvers<void>();
+  const readyLogged = Promise.withResolvers<void>();
   const failure = Promise.withResolvers<never>();
   // Prevents an unhandled rejection after startup, when nothing awaits this promise.
   failure.promise.catch(() => undefined);
   let lines: readonly string[] = [];
   let state: 'starting' | 'running' | 'ended' = 'starting';
-  const fail = (what: string): void =>
-    failure.reject(new Error(`${title} ${what}: ${lines.slice(-6).join(' | ') || 'no output'}`));
+  const fail = (problem: string): void =>
+    failure.reject(new Error(`${title} ${problem}: ${lines.slice(-6).join(' | ') || 'no output'}`));
 
-  const read = (line: string): void => {
+  const handleLine = (line: string): void => {
     if (line.trim() === '') return;
-    lines = [...lines.slice(1 - KEPT_LINES), line.trim()];
+    lines = [...lines.slice(1 - MAX_RECENT_LINES), line.trim()];
     log(line);
     if (state !== 'starting') return;
-    if (readyLine.test(line)) said.resolve();
-    if (IN_USE.test(line)) failure.reject(new PortInUseError(title, port));
-    if (TOO_NEW.test(line)) fail('needs a newer Java');
+    if (readyLine.test(line)) readyLogged.resolve();
+    if (PORT_IN_USE_PATTERN.test(line)) failure.reject(new PortInUseError(title, port));
+    if (JAVA_TOO_OLD_PATTERN.test(line)) fail('needs a newer Java');
   };
-  for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', read);
+  for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', handleLine);
 
-  const gone = new Promise<void>((resolve) => {
+  const exited = new Promise<void>((resolve) => {
     child.once('error', (error) => {
       failure.reject(new Error(`${title} cannot be started with ${command}: ${error.message}`));
       resolve();
     });
     // Use `close` instead of `exit`, because `close` fires after the last output has been read.
     child.once('close', (code, signal) => {
-      const how = signal ?? `exit code ${code}`;
-      fail(`exited before it was ready (${how})`);
-      if (state === 'running') log(`${title} exited unexpectedly (${how})`);
+      const exitReason = signal ?? `exit code ${code}`;
+      fail(`exited before it was ready (${exitReason})`);
+      if (state === 'running') log(`${title} exited unexpectedly (${exitReason})`);
       state = 'ended';
       resolve();
     });
@@ -95,29 +95,32 @@ export async function launch(options: LaunchOptions): Promise<Launched> {
   const end = async (signal: NodeJS.Signals): Promise<void> => {
     state = 'ended';
     child.kill(signal);
-    const late = setTimeout(() => child.kill('SIGKILL'), GRACE_MS);
-    await Promise.all([gone, guard?.gone]);
-    clearTimeout(late);
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), GRACE_MS);
+    await Promise.all([exited, guard?.gone]);
+    clearTimeout(killTimer);
   };
-  const cancelLimit = timer(limitMs, () => fail(`was not ready within ${limitMs / 1_000} s`));
+  const cancelTimeout = timer(limitMs, () => fail(`was not ready within ${limitMs / 1_000} s`));
   try {
-    const ready = said.promise.then(() => untilAnswered(answers, () => state === 'ended'));
+    const ready = readyLogged.promise.then(() => waitUntilResponding(answers, () => state === 'ended'));
     await Promise.race([ready, failure.promise]);
   } catch (error) {
     await end('SIGKILL');
     throw error;
   } finally {
-    cancelLimit();
+    cancelTimeout();
   }
   state = 'running';
   return { pid: child.pid, guardPid: guard?.pid, close: () => end('SIGTERM') };
 }
 
-function nodeTimer(milliseconds: number, over: () => void): () => void {
-  const timer = setTimeout(over, milliseconds);
+function nodeTimer(milliseconds: number, onTimeout: () => void): () => void {
+  const timer = setTimeout(onTimeout, milliseconds);
   return () => clearTimeout(timer);
 }
 
-async function untilAnswered(answers: () => Promise<boolean>, over: () => boolean): Promise<void> {
-  while (!over() && !(await answers())) await wait(POLL_MS);
+async function waitUntilResponding(
+  isResponding: () => Promise<boolean>,
+  hasEnded: () => boolean,
+): Promise<void> {
+  while (!hasEnded() && !(await isResponding())) await wait(POLL_MS);
 }

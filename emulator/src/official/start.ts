@@ -3,10 +3,10 @@
  * in memory. gcloud is not used to start them, because it leaves its Java child running when it is killed.
  */
 import { freePorts } from '../free-ports.ts';
-import { caller } from '../edge/grpc-call.ts';
+import { createGrpcClient } from '../edge/grpc-call.ts';
 import { type FoundOfficial, findOfficial, type MissingOfficial } from './find.ts';
 import type { OfficialService } from './jars.ts';
-import { type Launched, launch, PortInUseError } from './launch.ts';
+import { type LaunchedProcess, launch, PortInUseError } from './launch.ts';
 
 export type OfficialOptions<S extends OfficialService> = Readonly<{
   /** Default: a free port. */
@@ -40,37 +40,37 @@ const FIRESTORE_MAIN = 'com.google.cloud.datastore.emulator.firestore.CloudFires
  * Another process can take a free port before Java binds it. Startup is retried only if the port was chosen
  * automatically.
  */
-const ATTEMPTS = 3;
+const MAX_START_ATTEMPTS = 3;
 
 /** Rejects if a requirement is missing, the port is in use, or the emulator is not ready within three minutes. */
 export async function startOfficialPubsub(options: OfficialOptions<'pubsub'> = {}): Promise<OfficialPubsub> {
-  const { java, jars } = present(options.found ?? findOfficial({ services: ['pubsub'] }));
-  const running = await onPort(options.port, ([port = 0]) =>
+  const { java, jars } = requireInstalled(options.found ?? findOfficial({ services: ['pubsub'] }));
+  const running = await startOnPort(options.port, ([port = 0]) =>
     launch({
       title: "Google's Pub/Sub emulator",
       command: java,
-      args: [...QUIET_JVM, '-jar', jars.pubsub, '--host=127.0.0.1', `--port=${port}`],
+      args: [...JVM_FLAGS, '-jar', jars.pubsub, '--host=127.0.0.1', `--port=${port}`],
       port,
       readyLine: /Server started, listening on \d+/,
-      answers: () => answers(port, '/google.pubsub.v1.Publisher/ListTopics', 'projects/p'),
+      answers: () => isResponding(port, '/google.pubsub.v1.Publisher/ListTopics', 'projects/p'),
       log: options.log ?? ignore,
     }),
   );
-  return { ...running, reset: () => ask('POST', `http://${running.address}/reset`) };
+  return { ...running, reset: () => sendRequest('POST', `http://${running.address}/reset`) };
 }
 
 /** Works like `startOfficialPubsub`. The emulator always opens a second port for its web console. */
 export async function startOfficialFirestore(
   options: OfficialOptions<'firestore'> = {},
 ): Promise<OfficialFirestore> {
-  const { java, jars } = present(options.found ?? findOfficial({ services: ['firestore'] }));
-  const running = await onPort(options.port, ([port = 0, websocketPort]) =>
+  const { java, jars } = requireInstalled(options.found ?? findOfficial({ services: ['firestore'] }));
+  const running = await startOnPort(options.port, ([port = 0, websocketPort]) =>
     launch({
       title: "Google's Firestore emulator",
       command: java,
       // Force English messages, and name the main class because gcloud's jar does not declare one.
       args: [
-        ...QUIET_JVM,
+        ...JVM_FLAGS,
         '-Duser.language=en',
         '-cp',
         jars.firestore,
@@ -81,44 +81,48 @@ export async function startOfficialFirestore(
       ],
       port,
       readyLine: /Dev App Server is now running/,
-      answers: () => answers(port, '/google.firestore.v1.Firestore/BeginTransaction', DATABASE),
+      answers: () => isResponding(port, '/google.firestore.v1.Firestore/BeginTransaction', PROBE_DATABASE),
       log: options.log ?? ignore,
     }),
   );
-  const documents = (projectId: string, databaseId: string): string =>
+  const documentsUrl = (projectId: string, databaseId: string): string =>
     `http://${running.address}/emulator/v1/projects/${projectId}/databases/${databaseId}/documents`;
   return {
     ...running,
-    reset: (projectId, databaseId = '(default)') => ask('DELETE', documents(projectId, databaseId)),
+    reset: (projectId, databaseId = '(default)') =>
+      sendRequest('DELETE', documentsUrl(projectId, databaseId)),
   };
 }
 
 /** Without this flag, each JVM creates a temporary file that remains if the JVM is killed. */
-const QUIET_JVM = ['-XX:-UsePerfData'] as const;
+const JVM_FLAGS = ['-XX:-UsePerfData'] as const;
 /**
  * The database for the readiness probe. The probe begins an empty transaction, which locks nothing. Probing a missing
  * resource would fill the log with stack traces.
  */
-const DATABASE = 'projects/p/databases/(default)';
+const PROBE_DATABASE = 'projects/p/databases/(default)';
 const ignore = (): void => undefined;
 
-function present<S extends OfficialService>(found: FoundOfficial<S> | MissingOfficial): FoundOfficial<S> {
+function requireInstalled<S extends OfficialService>(
+  found: FoundOfficial<S> | MissingOfficial,
+): FoundOfficial<S> {
   if (!found.ok) throw new Error(found.missing);
   return found;
 }
 
-async function onPort(
-  wanted: number | undefined,
-  start: (ports: readonly number[]) => Promise<Launched>,
+async function startOnPort(
+  requestedPort: number | undefined,
+  start: (ports: readonly number[]) => Promise<LaunchedProcess>,
 ): Promise<RunningOfficial> {
   for (let attempt = 1; ; attempt++) {
-    const [free = 0, second = 0] = await freePorts(2);
-    const port = wanted ?? free;
+    const [freePort = 0, secondPort = 0] = await freePorts(2);
+    const port = requestedPort ?? freePort;
     try {
-      const launched = await start([port, second]);
+      const launched = await start([port, secondPort]);
       return { address: `127.0.0.1:${port}`, port, ...launched };
     } catch (error) {
-      if (!(error instanceof PortInUseError) || wanted !== undefined || attempt === ATTEMPTS) throw error;
+      if (!(error instanceof PortInUseError) || requestedPort !== undefined || attempt === MAX_START_ATTEMPTS)
+        throw error;
     }
   }
 }
@@ -126,9 +130,9 @@ async function onPort(
 /**
  * Checks whether the server responds, with any status of its own, to a request whose first field is a resource name.
  */
-async function answers(port: number, path: string, resource: string): Promise<boolean> {
+async function isResponding(port: number, path: string, resource: string): Promise<boolean> {
   const bytes = Buffer.from(resource);
-  const probe = caller(port, {
+  const probe = createGrpcClient(port, {
     probe: {
       path,
       requestStream: false,
@@ -154,7 +158,7 @@ async function answers(port: number, path: string, resource: string): Promise<bo
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
 
-async function ask(method: 'POST' | 'DELETE', url: string): Promise<void> {
+async function sendRequest(method: 'POST' | 'DELETE', url: string): Promise<void> {
   const reply = await fetch(url, { method });
   const text = await reply.text();
   if (!reply.ok) throw new Error(`${method} ${url} returned ${reply.status}: ${text.trim()}`);

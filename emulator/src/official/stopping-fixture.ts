@@ -7,7 +7,7 @@ import { freePort } from '../free-ports.ts';
 import { onOrphaned } from '../stack/orphan.ts';
 import { launch } from './launch.ts';
 import { startOfficialPubsub } from './start.ts';
-import { kernelEnds } from './tied.ts';
+import { supportsParentDeathSignal } from './tied.ts';
 import { LISTENS, standIn } from './testing.ts';
 
 const [how, what, ties] = process.argv.slice(2);
@@ -15,7 +15,7 @@ const [how, what, ties] = process.argv.slice(2);
 async function start() {
   if (what === 'java') return startOfficialPubsub();
   const port = await freePort();
-  const kernel = ties !== 'guard-only' && kernelEnds();
+  const kernel = ties !== 'guard-only' && supportsParentDeathSignal();
   return { port, ...(await launch({ ...standIn(port, LISTENS), kernel })) };
 }
 

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { findOfficial } from './find.ts';
 import { isRunning, untilGone } from './testing.ts';
-import { kernelEnds } from './tied.ts';
+import { supportsParentDeathSignal } from './tied.ts';
 
 const FIXTURE = fileURLToPath(new URL('./stopping-fixture.ts', import.meta.url));
 const NODE = [process.execPath, '--conditions=source', FIXTURE];
@@ -81,7 +81,7 @@ for (const ties of ['kernel', 'guard-only']) {
 }
 
 test('the emulator exits if its parent is killed while its guard cannot run', {
-  skip: !kernelEnds() && 'needs Linux and a setpriv with --pdeathsig',
+  skip: !supportsParentDeathSignal() && 'needs Linux and a setpriv with --pdeathsig',
 }, async (t) => {
   const started = await start(t, ['wait', 'stand-in', 'kernel']);
   process.kill(started.guardPid, 'SIGSTOP');

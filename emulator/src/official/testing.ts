@@ -1,7 +1,7 @@
 /** Test helpers: a stand-in for an emulator, and checks that processes have exited and ports are closed. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { listens } from '../stack/child.ts';
+import { isPortListening } from '../stack/child.ts';
 import type { LaunchOptions } from './launch.ts';
 
 /**
@@ -15,7 +15,7 @@ export function standIn(port: number, program: string): LaunchOptions {
     args: ['-e', `const port = ${port}; ${program}`],
     port,
     readyLine: /listening on \d+/,
-    answers: () => listens(port),
+    answers: () => isPortListening(port),
     log: () => undefined,
   };
 }
@@ -28,7 +28,7 @@ export const LISTENS = `
 export async function untilGone(pids: readonly number[], ports: readonly number[]): Promise<void> {
   let left: readonly string[] = [];
   for (let look = 0; look < 6_000; look += 1, await wait(20)) {
-    const open = await Promise.all(ports.map((port) => listens(port)));
+    const open = await Promise.all(ports.map((port) => isPortListening(port)));
     left = [
       ...pids.filter(isRunning).map((pid) => `process ${pid}`),
       ...ports.filter((_, index) => open[index]).map((port) => `port ${port}`),

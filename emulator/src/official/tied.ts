@@ -8,7 +8,7 @@ import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { type Guard, guard } from './guard.ts';
 
-export type Tied = Readonly<{
+export type TiedProcess = Readonly<{
   child: ChildProcessByStdio<null, Readable, Readable>;
   guard: Guard | undefined;
 }>;
@@ -17,29 +17,43 @@ export type Tied = Readonly<{
  * Runs the command only if the parent is still alive. If the parent exited before the death signal was requested, the
  * signal would never arrive.
  */
-const STILL_OURS = `[ "$PPID" = "$0" ] && exec "$@"`;
+const EXEC_IF_PARENT_ALIVE = `[ "$PPID" = "$0" ] && exec "$@"`;
 
 /**
  * Spawns the command with empty standard input. Ctrl-C in the terminal does not reach it, so the parent must stop it.
  */
-export function spawnTied(command: string, args: readonly string[], kernel = kernelEnds()): Tied {
-  const whole = [command, ...args];
-  const [file = command, ...rest] = kernel
-    ? ['setpriv', '--pdeathsig', 'KILL', '--', '/bin/sh', '-c', STILL_OURS, String(process.pid), ...whole]
-    : whole;
+export function spawnTied(
+  command: string,
+  args: readonly string[],
+  useParentDeathSignal = supportsParentDeathSignal(),
+): TiedProcess {
+  const commandLine = [command, ...args];
+  const [file = command, ...rest] = useParentDeathSignal
+    ? [
+        'setpriv',
+        '--pdeathsig',
+        'KILL',
+        '--',
+        '/bin/sh',
+        '-c',
+        EXEC_IF_PARENT_ALIVE,
+        String(process.pid),
+        ...commandLine,
+      ]
+    : commandLine;
   const child = spawn(file, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: process.platform !== 'win32',
   });
   if (child.pid === undefined) return { child, guard: undefined };
-  const guarded = guard(child.pid);
-  child.once('exit', guarded.dismiss);
-  void guarded.gone.then(() => child.kill('SIGKILL'));
-  return { child, guard: guarded };
+  const childGuard = guard(child.pid);
+  child.once('exit', childGuard.dismiss);
+  void childGuard.gone.then(() => child.kill('SIGKILL'));
+  return { child, guard: childGuard };
 }
 
 /** Whether `setpriv` is installed and supports `--pdeathsig`. */
-export function kernelEnds(): boolean {
+export function supportsParentDeathSignal(): boolean {
   return (
     process.platform === 'linux' &&
     spawnSync('setpriv', ['--pdeathsig', 'KILL', '--', 'true'], { stdio: 'ignore' }).status === 0

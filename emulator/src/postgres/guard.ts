@@ -5,9 +5,9 @@
 import { rmSync } from 'node:fs';
 
 const [pid, directory = ''] = [Number(process.argv[2]), process.argv[3]];
-const EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
-const isThere = (): boolean => {
+const isRunning = (): boolean => {
   try {
     return process.kill(pid, 0);
   } catch {
@@ -18,10 +18,10 @@ const isThere = (): boolean => {
 process.on('disconnect', () => {
   // SIGQUIT shuts down immediately, without a final checkpoint:
   // https://www.postgresql.org/docs/current/server-shutdown.html
-  if (isThere()) process.kill(pid, 'SIGQUIT');
-  const looking = setInterval(() => {
-    if (isThere()) return;
-    clearInterval(looking);
+  if (isRunning()) process.kill(pid, 'SIGQUIT');
+  const pollTimer = setInterval(() => {
+    if (isRunning()) return;
+    clearInterval(pollTimer);
     rmSync(directory, { recursive: true, force: true });
-  }, EVERY_MS);
+  }, POLL_INTERVAL_MS);
 });

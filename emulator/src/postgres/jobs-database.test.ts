@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startDatabase } from './jobs-database.ts';
 import { postgresBinaries } from './postgres-server.ts';
-import { takesQueries } from './start-up.ts';
+import { acceptsQueries } from './start-up.ts';
 
 const COMMAND = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const MODULE = new URL('./jobs-database.ts', import.meta.url).href;
@@ -31,9 +31,9 @@ if (postgresBinaries().length === 0) {
       );
     });
     assert.equal(out, 'no jobs\n');
-    assert.equal(await takesQueries(address), true);
+    assert.equal(await acceptsQueries(address), true);
     await close();
-    assert.equal(await takesQueries(address), false);
+    assert.equal(await acceptsQueries(address), false);
   });
 
   test('Postgres stops when the process that started it is killed', async (t) => {
@@ -45,10 +45,10 @@ if (postgresBinaries().length === 0) {
     t.after(() => child.kill('SIGKILL'));
     const [line] = (await once(child.stdout, 'data')) as [Buffer];
     const address = addressOf(line.toString().trim());
-    assert.equal(await takesQueries(address), true);
+    assert.equal(await acceptsQueries(address), true);
     const exited = once(child, 'exit');
     child.kill('SIGKILL');
     await exited;
-    while (await takesQueries(address)) await new Promise((resolve) => setTimeout(resolve, 50));
+    while (await acceptsQueries(address)) await new Promise((resolve) => setTimeout(resolve, 50));
   });
 }

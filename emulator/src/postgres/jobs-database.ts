@@ -11,14 +11,16 @@ import { postgresBinaries, startPostgres } from './postgres-server.ts';
 
 export type JobsDatabase = Readonly<{ url: string; version: string; close(): Promise<void> }>;
 
-const GUARD = fileURLToPath(new URL(`./guard${extname(fileURLToPath(import.meta.url))}`, import.meta.url));
-const MIGRATION_MS = 120_000;
+const GUARD_SCRIPT = fileURLToPath(
+  new URL(`./guard${extname(fileURLToPath(import.meta.url))}`, import.meta.url),
+);
+const MIGRATION_TIMEOUT_MS = 120_000;
 
 /**
  * Starts Postgres and, if `jobs` is true, creates the job tables. If Postgres is not installed, rejects with a one-line
  * error that names `option` as the option that needs it.
  */
-export async function startDatabase(option: string, jobs: boolean): Promise<JobsDatabase> {
+export async function startDatabase(option: string, createJobTables: boolean): Promise<JobsDatabase> {
   const [binaries] = postgresBinaries();
   if (binaries === undefined) {
     throw new Error(
@@ -26,21 +28,21 @@ export async function startDatabase(option: string, jobs: boolean): Promise<Jobs
     );
   }
   const server = await startPostgres(binaries);
-  const guard = fork(GUARD, [String(server.pid), server.directory], {
+  const guard = fork(GUARD_SCRIPT, [String(server.pid), server.directory], {
     detached: true,
     execArgv: [],
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
   });
   const close = async (): Promise<void> => {
     await server.close();
-    const gone = once(guard, 'exit');
+    const exited = once(guard, 'exit');
     guard.kill('SIGKILL');
-    await gone;
+    await exited;
   };
   const { user, host, port, database } = server.config;
   const url = `postgresql://${user}@${host}:${port}/${database}`;
   try {
-    if (jobs) await migrated('jobs', url);
+    if (createJobTables) await runMigrations('jobs', url);
   } catch (error) {
     await close();
     throw error;
@@ -51,11 +53,15 @@ export async function startDatabase(option: string, jobs: boolean): Promise<Jobs
 /**
  * Runs the library's `migrate` command, as a user would. Rejects with a one-line error that does not contain the URL.
  */
-export function migrated(tables: 'jobs' | 'claims', url: string, schema: string = tables): Promise<void> {
+export function runMigrations(
+  tables: 'jobs' | 'claims',
+  url: string,
+  schema: string = tables,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, DATABASE_URL: url };
     const args = [libraryCommand(), tables, 'migrate', '--schema', schema];
-    execFile(process.execPath, args, { env, timeout: MIGRATION_MS }, (error, _out, err) => {
+    execFile(process.execPath, args, { env, timeout: MIGRATION_TIMEOUT_MS }, (error, _out, err) => {
       const reason = err.trim().replace(/^error: /, '');
       if (error === null) resolve();
       else reject(new Error(`Could not create the ${tables} tables: ${reason || error.message}`));

@@ -8,26 +8,26 @@ export type PostgresAddress = Readonly<{ host: string; port: number; user: strin
 
 const PROTOCOL_3 = 196_608;
 const TERMINATE = Buffer.from([0x58, 0, 0, 0, 4]);
-const LIMIT_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** Never rejects. Returns false if the server asks for a password. */
-export function takesQueries({ host, port, user, database }: PostgresAddress): Promise<boolean> {
+export function acceptsQueries({ host, port, user, database }: PostgresAddress): Promise<boolean> {
   const parameters = Buffer.from(`user\0${user}\0database\0${database}\0\0`);
   const header = Buffer.alloc(8);
   header.writeInt32BE(header.length + parameters.length, 0);
   header.writeInt32BE(PROTOCOL_3, 4);
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: LIMIT_MS });
+    const socket = connect({ host, port, timeout: TIMEOUT_MS });
     let received = Buffer.alloc(0);
-    const end = (answer: boolean): void => {
-      if (answer) socket.end(TERMINATE);
+    const end = (isReady: boolean): void => {
+      if (isReady) socket.end(TERMINATE);
       else socket.destroy();
-      resolve(answer);
+      resolve(isReady);
     };
     socket.on('connect', () => socket.write(Buffer.concat([header, parameters])));
     socket.on('data', (data: Buffer) => {
       received = Buffer.concat([received, data]);
-      const types = typesIn(received);
+      const types = messageTypesIn(received);
       if (types.includes('Z')) end(true);
       else if (types.includes('E')) end(false);
     });
@@ -41,13 +41,13 @@ export function takesQueries({ host, port, user, database }: PostgresAddress): P
  * Returns the type letters of the complete messages. A message starts with one type byte and a four-byte length that
  * includes itself.
  */
-function typesIn(bytes: Buffer): string {
+function messageTypesIn(bytes: Buffer): string {
   let types = '';
-  for (let at = 0; at + 5 <= bytes.length; ) {
-    const next = at + 1 + bytes.readInt32BE(at + 1);
-    if (next <= at || next > bytes.length) break;
-    types += String.fromCharCode(bytes[at] ?? 0);
-    at = next;
+  for (let offset = 0; offset + 5 <= bytes.length; ) {
+    const next = offset + 1 + bytes.readInt32BE(offset + 1);
+    if (next <= offset || next > bytes.length) break;
+    types += String.fromCharCode(bytes[offset] ?? 0);
+    offset = next;
   }
   return types;
 }

@@ -6,13 +6,13 @@
 import { invalidArgument } from '../edge/status.ts';
 
 /** An ack ID consists of the server run, the subscription number and the delivery number, each in base 36. */
-const FORM = /^[0-9a-z]{6,16}-[0-9a-z]{1,11}-[0-9a-z]{1,11}$/;
+const ACK_ID_PATTERN = /^[0-9a-z]{6,16}-[0-9a-z]{1,11}-[0-9a-z]{1,11}$/;
 
 /** The service's size limit for an Acknowledge or ModifyAckDeadline request. */
 const MAX_IDS_BYTES = 524_288;
 
-export function ackIds(run: string, subscription: number): () => string {
-  const prefix = `${run}-${subscription.toString(36)}-`;
+export function createAckIdGenerator(runId: string, subscription: number): () => string {
+  const prefix = `${runId}-${subscription.toString(36)}-`;
   let count = 0;
   return () => prefix + (count++).toString(36);
 }
@@ -25,7 +25,7 @@ export function assertAckIds(ids: readonly string[], exactlyOnce: boolean): void
   if (ids.length === 0) throw invalidArgument('No ack ids specified.');
   let bytes = 0;
   for (const id of ids) {
-    if (!exactlyOnce && !FORM.test(id)) {
+    if (!exactlyOnce && !ACK_ID_PATTERN.test(id)) {
       throw invalidArgument(`You have passed an invalid ack ID to the service (ack_id=${id.slice(0, 128)}).`);
     }
     bytes += id.length;

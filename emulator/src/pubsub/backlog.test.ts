@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { createBacklog, type Entry } from './backlog.ts';
-import { alarm, createDeadlines } from './deadlines.ts';
+import { createAlarm, createDeadlines } from './deadlines.ts';
 import { linkedQueue } from './linked-queue.ts';
 import { manualClock } from '../manual-clock.ts';
 
@@ -31,7 +31,9 @@ test('alarms fire in order at their latest set times, and removed alarms do not 
         const expected: string[] = [];
         const model = new Map<number, { at: number; order: number }>();
         const deadlines = createDeadlines(clock, () => {});
-        const alarms = Array.from({ length: 40 }, (_, id) => alarm(() => fired.push(`${id}@${clock.now()}`)));
+        const alarms = Array.from({ length: 40 }, (_, id) =>
+          createAlarm(() => fired.push(`${id}@${clock.now()}`)),
+        );
         steps.forEach(({ alarm: id, act, by }, order) => {
           if (act === 'set') {
             deadlines.set(alarms[id]!, clock.now() + by + 1);
@@ -62,8 +64,8 @@ test('an alarm does not fire if another alarm that is due at the same time remov
   const clock = manualClock(0);
   const fired: string[] = [];
   const deadlines = createDeadlines(clock, () => fired.push('after'));
-  const second = alarm(() => fired.push('second'));
-  const first = alarm(() => {
+  const second = createAlarm(() => fired.push('second'));
+  const first = createAlarm(() => {
     fired.push('first');
     deadlines.remove(second);
   });

@@ -9,9 +9,9 @@
  *
  * A message without an ordering key is queued individually. If it is put back, it goes to the end of the queue.
  */
-import { alarm, type Alarm, type Deadlines } from './deadlines.ts';
+import { createAlarm, type Alarm, type Deadlines } from './deadlines.ts';
 import { linkedQueue, type LinkedQueue } from './linked-queue.ts';
-import type { Stored } from './stored.ts';
+import type { StoredMessage } from './stored.ts';
 import type { PubsubMessage } from './wire.ts';
 
 /** The delivery state of one message in one subscription. */
@@ -21,7 +21,7 @@ export type Entry = {
   readonly bytes: number;
   /** The message's position in publish order. */
   readonly serial: number;
-  readonly line: Line | undefined;
+  readonly line: OrderingKeyQueue | undefined;
   /** The number of nacks and expired deadlines so far, used for the backoff. */
   failures: number;
   /** Like `failures`, but counted only while the subscription has a dead-letter policy. */
@@ -33,12 +33,14 @@ export type Entry = {
 };
 
 /** A saved unacknowledged message with its failure counts. */
-export type Unacked = Readonly<{ stored: Stored } & Pick<Entry, 'failures' | 'countedFailures'>>;
+export type UnackedMessage = Readonly<
+  { stored: StoredMessage } & Pick<Entry, 'failures' | 'countedFailures'>
+>;
 
 /** A backoff alarm and the `Deadlines` in which it is set. */
 type Backoff = { readonly alarm: Alarm; setIn: Deadlines | undefined };
 
-type Line = {
+type OrderingKeyQueue = {
   readonly key: string;
   readonly waiting: LinkedQueue<Entry>;
   readonly outstanding: Set<Entry>;
@@ -47,7 +49,7 @@ type Line = {
 };
 
 /** How much a consumer can accept right now. */
-export type Room = Readonly<{
+export type ConsumerCapacity = Readonly<{
   messages: number;
   bytes: number;
   /**
@@ -64,46 +66,46 @@ export type Room = Readonly<{
 }>;
 
 /** The time at which a message may be redelivered, and the `Deadlines` whose clock that time refers to. */
-export type Until = Readonly<{ at: number; among: Deadlines }>;
+export type RedeliveryTime = Readonly<{ at: number; among: Deadlines }>;
 
 export type Backlog = Readonly<{
-  add(stored: Stored): Entry;
+  add(stored: StoredMessage): Entry;
   hasReady(): boolean;
   /** Takes as many messages as fit, in order. Messages for which `isStale` returns true are dropped. */
-  take(room: Room, isStale: (entry: Entry) => boolean): Entry[];
+  take(capacity: ConsumerCapacity, isStale: (entry: Entry) => boolean): Entry[];
   /** Marks the message as finished, because it was acknowledged or forwarded. */
   done(entry: Entry): void;
   /**
    * Returns the message to the backlog. It becomes deliverable at `until`, or immediately without it. Returns the later
    * messages of its ordering key that were put back with it.
    */
-  putBack(entry: Entry, until?: Until): readonly Entry[];
+  putBack(entry: Entry, until?: RedeliveryTime): readonly Entry[];
   /** Counts all waiting messages, whether they are ready, blocked by their ordering key or backing off. */
   size(): number;
 }>;
 
 export function createBacklog(ordered: boolean): Backlog {
-  const ready = linkedQueue<Entry | Line>();
-  const lines = new Map<string, Line>();
+  const ready = linkedQueue<Entry | OrderingKeyQueue>();
+  const lines = new Map<string, OrderingKeyQueue>();
   let serial = 0;
   let size = 0;
 
-  const lineOf = (key: string): Line | undefined => {
+  const getOrCreateLine = (key: string): OrderingKeyQueue | undefined => {
     if (!ordered || key === '') return undefined;
-    const known = lines.get(key);
-    if (known !== undefined) return known;
-    const line: Line = {
+    const existingLine = lines.get(key);
+    if (existingLine !== undefined) return existingLine;
+    const line: OrderingKeyQueue = {
       key,
       waiting: linkedQueue(),
       outstanding: new Set(),
       queued: false,
-      backoff: { alarm: alarm(() => settle(line)), setIn: undefined },
+      backoff: { alarm: createAlarm(() => requeueOrDelete(line)), setIn: undefined },
     };
     lines.set(key, line);
     return line;
   };
   /** Queues the line if it can be delivered, or deletes it if it is empty. */
-  const settle = (line: Line): void => {
+  const requeueOrDelete = (line: OrderingKeyQueue): void => {
     if (line.outstanding.size > 0 || line.queued || line.backoff.alarm.index >= 0) return;
     if (line.waiting.size() === 0) {
       lines.delete(line.key);
@@ -112,19 +114,19 @@ export function createBacklog(ordered: boolean): Backlog {
       ready.push(line);
     }
   };
-  const set = (backoff: Backoff, { at, among }: Until): void => {
+  const scheduleBackoff = (backoff: Backoff, { at, among }: RedeliveryTime): void => {
     // The line may already be backing off on a different clock, so remove the old alarm first.
     backoff.setIn?.remove(backoff.alarm);
     backoff.setIn = among;
     among.set(backoff.alarm, at);
   };
-  const fits = (entry: Entry, taken: readonly Entry[], bytes: number, room: Room): boolean =>
-    taken.length < room.messages &&
-    (bytes + entry.bytes <= room.bytes || (taken.length === 0 && room.oversize));
+  const fits = (entry: Entry, taken: readonly Entry[], bytes: number, capacity: ConsumerCapacity): boolean =>
+    taken.length < capacity.messages &&
+    (bytes + entry.bytes <= capacity.bytes || (taken.length === 0 && capacity.oversize));
 
   return {
     add({ message, publishTimeMs, bytes }) {
-      const line = lineOf(message.orderingKey);
+      const line = getOrCreateLine(message.orderingKey);
       const entry: Entry = {
         message,
         publishTimeMs,
@@ -140,12 +142,12 @@ export function createBacklog(ordered: boolean): Backlog {
         ready.push(entry);
       } else {
         line.waiting.push(entry);
-        settle(line);
+        requeueOrDelete(line);
       }
       return entry;
     },
     hasReady: () => ready.size() > 0,
-    take(room, isStale) {
+    take(capacity, isStale) {
       const taken: Entry[] = [];
       let bytes = 0;
       const takeOne = (entry: Entry): void => {
@@ -155,9 +157,9 @@ export function createBacklog(ordered: boolean): Backlog {
         taken.push(entry);
         bytes += entry.bytes;
       };
-      for (let next = ready.peek(); next !== undefined && taken.length < room.turn; next = ready.peek()) {
+      for (let next = ready.peek(); next !== undefined && taken.length < capacity.turn; next = ready.peek()) {
         const first = 'waiting' in next ? next.waiting.peek() : next;
-        if (first !== undefined && !fits(first, taken, bytes, room)) break;
+        if (first !== undefined && !fits(first, taken, bytes, capacity)) break;
         ready.shift();
         if (!('waiting' in next)) {
           takeOne(next);
@@ -165,18 +167,18 @@ export function createBacklog(ordered: boolean): Backlog {
         }
         next.queued = false;
         for (let entry = first; entry !== undefined; entry = next.waiting.peek()) {
-          if (!fits(entry, taken, bytes, room)) break;
+          if (!fits(entry, taken, bytes, capacity)) break;
           next.waiting.shift();
           takeOne(entry);
-          if (room.oneOfAKey && next.outstanding.size > 0) break;
+          if (capacity.oneOfAKey && next.outstanding.size > 0) break;
         }
-        settle(next);
+        requeueOrDelete(next);
       }
       return taken;
     },
     done(entry) {
       entry.line?.outstanding.delete(entry);
-      if (entry.line !== undefined) settle(entry.line);
+      if (entry.line !== undefined) requeueOrDelete(entry.line);
     },
     putBack(entry, until) {
       const { line } = entry;
@@ -184,20 +186,20 @@ export function createBacklog(ordered: boolean): Backlog {
         size += 1;
         if (until === undefined) ready.push(entry);
         else {
-          entry.backoff ??= { alarm: alarm(() => ready.push(entry)), setIn: undefined };
-          set(entry.backoff, until);
+          entry.backoff ??= { alarm: createAlarm(() => ready.push(entry)), setIn: undefined };
+          scheduleBackoff(entry.backoff, until);
         }
         return [];
       }
-      const later = [...line.outstanding].filter((other) => other.serial > entry.serial);
-      for (const other of [entry, ...later].toReversed()) {
+      const laterEntries = [...line.outstanding].filter((other) => other.serial > entry.serial);
+      for (const other of [entry, ...laterEntries].toReversed()) {
         line.outstanding.delete(other);
         line.waiting.pushFront(other);
         size += 1;
       }
-      if (until !== undefined) set(line.backoff, until);
-      settle(line);
-      return later;
+      if (until !== undefined) scheduleBackoff(line.backoff, until);
+      requeueOrDelete(line);
+      return laterEntries;
     },
     size: () => size,
   };

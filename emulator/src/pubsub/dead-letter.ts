@@ -6,13 +6,13 @@ import type { Entry } from './backlog.ts';
 import { idOf, projectOf } from './names.ts';
 import type { PubsubMessage, Subscription } from './wire.ts';
 
-const SOURCE = 'CloudPubSubDeadLetterSource';
+const SOURCE_ATTRIBUTE_PREFIX = 'CloudPubSubDeadLetterSource';
 
 /**
  * Returns a function that publishes a message to the dead-letter topic. That function returns false if the topic does
  * not exist or the message is an injected duplicate.
  */
-export function toDeadLetters(
+export function forwardToDeadLetterTopic(
   config: () => Subscription,
   topics: Readonly<{ has(name: string): boolean }>,
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>,
@@ -26,7 +26,7 @@ export function toDeadLetters(
       log(`dead-letter topic ${target} does not exist: ${name} keeps the message`);
       return false;
     }
-    publish(target, [deadLetter(entry, name)]).deliver();
+    publish(target, [toDeadLetterMessage(entry, name)]).deliver();
     return true;
   };
 }
@@ -35,16 +35,21 @@ export function toDeadLetters(
  * Adds the attributes that identify the message's source. Size limits are not checked again, because forwarding must
  * always succeed.
  */
-function deadLetter({ message, countedFailures, publishTimeMs }: Entry, subscription: string): PubsubMessage {
+function toDeadLetterMessage(
+  { message, countedFailures, publishTimeMs }: Entry,
+  subscription: string,
+): PubsubMessage {
   return {
     ...message,
     attributes: {
       ...message.attributes,
-      [`${SOURCE}DeliveryCount`]: String(countedFailures),
-      [`${SOURCE}Subscription`]: idOf(subscription),
-      [`${SOURCE}SubscriptionProject`]: projectOf(subscription),
+      [`${SOURCE_ATTRIBUTE_PREFIX}DeliveryCount`]: String(countedFailures),
+      [`${SOURCE_ATTRIBUTE_PREFIX}Subscription`]: idOf(subscription),
+      [`${SOURCE_ATTRIBUTE_PREFIX}SubscriptionProject`]: projectOf(subscription),
       // The service writes an explicit offset instead of Z: 2022-08-12T15:56:29.732+00:00.
-      [`${SOURCE}TopicPublishTime`]: new Date(publishTimeMs).toISOString().replace('Z', '+00:00'),
+      [`${SOURCE_ATTRIBUTE_PREFIX}TopicPublishTime`]: new Date(publishTimeMs)
+        .toISOString()
+        .replace('Z', '+00:00'),
     },
   };
 }

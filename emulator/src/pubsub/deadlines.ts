@@ -19,13 +19,13 @@ export type Alarm = {
 };
 
 const UNSET = -1;
-const TAKEN = -2;
+const FIRING = -2;
 
-export const alarm = (due: () => void): Alarm => ({ at: 0, index: UNSET, serial: 0, due });
+export const createAlarm = (due: () => void): Alarm => ({ at: 0, index: UNSET, serial: 0, due });
 
 export type Deadlines = Readonly<{
   /** Sets the alarm, or reschedules it if it is already set. */
-  set(item: Alarm, at: number): void;
+  set(item: Alarm, atMs: number): void;
   remove(item: Alarm): void;
   /** Returns the number of alarms that are set. */
   size(): number;
@@ -36,40 +36,40 @@ export type Deadlines = Readonly<{
 /** `afterDue` is called once after each batch of alarms fires. */
 export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
   const heap: Alarm[] = [];
-  let armed: { at: number; cancel: Cancel } | undefined;
+  let activeTimer: { at: number; cancel: Cancel } | undefined;
   let closed = false;
   let serial = 0;
 
-  const before = (a: Alarm, b: Alarm): boolean => a.at < b.at || (a.at === b.at && a.serial < b.serial);
+  const isEarlier = (a: Alarm, b: Alarm): boolean => a.at < b.at || (a.at === b.at && a.serial < b.serial);
 
-  const place = (item: Alarm, index: number): void => {
+  const storeAt = (item: Alarm, index: number): void => {
     heap[index] = item;
     item.index = index;
   };
-  const up = (item: Alarm, from: number): void => {
+  const siftUp = (item: Alarm, from: number): void => {
     let index = from;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      const above = heap[parent];
-      if (above === undefined || before(above, item)) break;
-      place(above, index);
+      const parentAlarm = heap[parent];
+      if (parentAlarm === undefined || isEarlier(parentAlarm, item)) break;
+      storeAt(parentAlarm, index);
       index = parent;
     }
-    place(item, index);
+    storeAt(item, index);
   };
-  const down = (item: Alarm, from: number): void => {
+  const siftDown = (item: Alarm, from: number): void => {
     let index = from;
     for (;;) {
       const left = 2 * index + 1;
       const a = heap[left];
       const b = heap[left + 1];
-      const below = a !== undefined && b !== undefined && before(b, a) ? b : a;
-      if (below === undefined || before(item, below)) break;
-      const next = below.index;
-      place(below, index);
+      const earlierChild = a !== undefined && b !== undefined && isEarlier(b, a) ? b : a;
+      if (earlierChild === undefined || isEarlier(item, earlierChild)) break;
+      const next = earlierChild.index;
+      storeAt(earlierChild, index);
       index = next;
     }
-    place(item, index);
+    storeAt(item, index);
   };
   const remove = (item: Alarm): void => {
     const { index } = item;
@@ -78,58 +78,58 @@ export function createDeadlines(clock: Clock, afterDue: () => void): Deadlines {
     const last = heap.pop();
     if (last !== undefined && last !== item) {
       last.index = index;
-      up(last, index);
-      down(last, last.index);
+      siftUp(last, index);
+      siftDown(last, last.index);
     }
     // If other alarms remain, the timer is left to fire early. That is cheaper than rescheduling it on every ack.
-    if (heap.length === 0) disarm();
+    if (heap.length === 0) stopTimer();
   };
-  const disarm = (): void => {
-    armed?.cancel();
-    armed = undefined;
+  const stopTimer = (): void => {
+    activeTimer?.cancel();
+    activeTimer = undefined;
   };
-  const arm = (): void => {
+  const startTimer = (): void => {
     const first = heap[0];
     if (first === undefined || closed) return;
-    if (armed !== undefined && armed.at <= first.at) return;
-    disarm();
-    armed = { at: first.at, cancel: clock.after(Math.max(first.at - clock.now(), 0), fire) };
+    if (activeTimer !== undefined && activeTimer.at <= first.at) return;
+    stopTimer();
+    activeTimer = { at: first.at, cancel: clock.after(Math.max(first.at - clock.now(), 0), fire) };
   };
   const fire = (): void => {
-    armed = undefined;
+    activeTimer = undefined;
     // Read the time only once, so that an alarm that reschedules itself cannot keep the loop running.
     const now = clock.now();
     const due: Alarm[] = [];
     for (let first = heap[0]; first !== undefined && first.at <= now; first = heap[0]) {
       remove(first);
-      first.index = TAKEN;
+      first.index = FIRING;
       due.push(first);
     }
     for (const item of due) {
       // An earlier alarm in this batch may have removed or rescheduled this alarm.
-      if (item.index !== TAKEN || closed) continue;
+      if (item.index !== FIRING || closed) continue;
       item.index = UNSET;
       item.due();
     }
-    arm();
+    startTimer();
     if (due.length > 0) afterDue();
   };
 
   return {
-    set(item, at) {
+    set(item, atMs) {
       if (closed) return;
       remove(item);
-      item.at = at;
+      item.at = atMs;
       item.serial = serial++;
       heap.push(item);
-      up(item, heap.length - 1);
-      arm();
+      siftUp(item, heap.length - 1);
+      startTimer();
     },
     remove,
     size: () => heap.length,
     close() {
       closed = true;
-      disarm();
+      stopTimer();
       for (const item of heap) item.index = UNSET;
       heap.length = 0;
     },

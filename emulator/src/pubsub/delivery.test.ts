@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
-import { createBacklog, type Room } from './backlog.ts';
+import { createBacklog, type ConsumerCapacity } from './backlog.ts';
 import { createDelivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';
 import type { Subscription } from './wire.ts';
 
-const ROOM: Room = { messages: 1, bytes: Infinity, oversize: true, oneOfAKey: false, turn: 1 };
+const ROOM: ConsumerCapacity = { messages: 1, bytes: Infinity, oversize: true, oneOfAKey: false, turn: 1 };
 
 test("delivery continues after a consumer's deliver callback throws", () => {
   const clock = manualClock();

@@ -10,19 +10,19 @@ import type { Clock } from '../clock.ts';
 import { forEach, type Steps } from '../steps.ts';
 import { largeMap } from '../large-map.ts';
 import { backoffMs } from './backoff.ts';
-import type { Backlog, Entry, Unacked, Until } from './backlog.ts';
-import { alarm, createDeadlines, type Deadlines } from './deadlines.ts';
-import type { NewBacklog } from './disturbed-backlog.ts';
+import type { Backlog, Entry, UnackedMessage, RedeliveryTime } from './backlog.ts';
+import { createAlarm, createDeadlines, type Deadlines } from './deadlines.ts';
+import type { BacklogFactory } from './disturbed-backlog.ts';
 import type { Consumer, Lease, LeaseEnd } from './lease.ts';
 import type { Waiting } from './waiting.ts';
 import type { Ended } from './recent.ts';
-import { createPatience } from './patience.ts';
-import { retained, type Stored } from './stored.ts';
+import { createLeaseGrace } from './patience.ts';
+import { createRetainedMessages, type StoredMessage } from './stored.ts';
 import type { Subscription } from './wire.ts';
 
 export type Delivery = Readonly<{
   /** Adds a published message. Consumers that have already joined do not get it until `admit` is called. */
-  enqueue(stored: Stored): void;
+  enqueue(stored: StoredMessage): void;
   /** Makes the enqueued messages available and dispatches them. */
   admit(): void;
   /**
@@ -52,14 +52,14 @@ export type Delivery = Readonly<{
   /** Describes up to `limit` unacknowledged messages for inspection, in publish order. Has no side effects. */
   look(limit: number): readonly Waiting[];
   /** Returns the retained acknowledged messages. */
-  acked(): readonly Stored[];
+  acked(): readonly StoredMessage[];
   /**
    * Revokes all leases and replaces the backlog with `unacked`. The `acked` messages are kept if the subscription
    * retains acknowledged messages.
    */
-  restart(unacked: readonly Stored[], acked: readonly Stored[]): void;
+  restart(unacked: readonly StoredMessage[], acked: readonly StoredMessage[]): void;
   /** Loads saved messages. Call it before the first consumer joins. */
-  restore(unacked: readonly Unacked[], acked: Set<Stored>): Steps;
+  restore(unacked: readonly UnackedMessage[], acked: Set<StoredMessage>): Steps;
   outstanding(): number;
   /**
    * Counts the work that a clock move must wait for, such as leases in their grace period and messages that were just
@@ -74,21 +74,21 @@ export type Delivery = Readonly<{
  * The minimum delay before a nacked message is redelivered, as in Google's emulator. Without it, a subscriber that
  * nacks while closing would get the message again on the stream that it is closing.
  */
-const NACK_MS = 50;
+const NACK_DELAY_MS = 50;
 
 export function createDelivery(
   clock: Clock,
   config: () => Subscription,
-  newBacklog: NewBacklog,
+  newBacklog: BacklogFactory,
   nextAckId: () => string,
   /** Publishes to the dead-letter topic. Returns false if that topic does not exist. */
   toDeadLetters: (entry: Entry) => boolean,
   retentionMs: () => number,
   /** Called when a message is acknowledged or dead-lettered, with the kind of consumer that had it last. */
-  ended: (entry: Entry, how: Ended['how'], by: Consumer['kind']) => void = () => undefined,
+  onEnded: (entry: Entry, endReason: Ended['how'], consumerKind: Consumer['kind']) => void = () => undefined,
 ): Delivery {
   const leases = new Map<string, Lease>();
-  const leaseOf = new Map<Entry, Lease>();
+  const leaseByEntry = new Map<Entry, Lease>();
   const consumers: Consumer[] = [];
   const unacked = largeMap<Entry, Entry>();
   /**
@@ -96,38 +96,39 @@ export function createDelivery(
    * message.
    */
   let oldestMs = Number.POSITIVE_INFINITY;
-  let arriving: Stored[] = [];
-  const acked = retained(clock.now, () => (config().retainAckedMessages ? retentionMs() : 0));
-  const real = clock.moves?.real ?? clock;
+  let pendingMessages: StoredMessage[] = [];
+  const acked = createRetainedMessages(clock.now, () => (config().retainAckedMessages ? retentionMs() : 0));
+  const realClock = clock.moves?.real ?? clock;
   let deadlines: Deadlines;
   /** The delays after nacks. They use real time, because the clients that close their streams run in real time. */
-  let nacked: Deadlines;
+  let nackDelays: Deadlines;
   let backlog: Backlog;
-  const begin = (): void => {
+  const resetBacklog = (): void => {
     deadlines = createDeadlines(clock, () => dispatch());
-    nacked = createDeadlines(real, () => dispatch());
+    nackDelays = createDeadlines(realClock, () => dispatch());
     backlog = newBacklog(deadlines);
   };
-  begin();
-  const patience = createPatience(clock, {
-    isHeld: (held) => leases.get(held.ackId) === held,
-    extend: (held) => deadlines.set(held.deadline, clock.now() + held.consumer.ackDeadlineSeconds() * 1000),
-    expire: (held, counts) => fail(held, counts),
+  resetBacklog();
+  const leaseGrace = createLeaseGrace(clock, {
+    isHeld: (activeLease) => leases.get(activeLease.ackId) === activeLease,
+    extend: (activeLease) =>
+      deadlines.set(activeLease.deadline, clock.now() + activeLease.consumer.ackDeadlineSeconds() * 1000),
+    expire: (activeLease, countsAsAttempt) => fail(activeLease, countsAsAttempt),
     afterWait: () => dispatch(),
   });
-  let turn = 0;
+  let consumerIndex = 0;
   let dispatching = false;
-  let again = false;
-  const isStale = ({ publishTimeMs }: Stored): boolean => clock.now() - publishTimeMs > retentionMs();
+  let needsAnotherPass = false;
+  const isStale = ({ publishTimeMs }: StoredMessage): boolean => clock.now() - publishTimeMs > retentionMs();
   const dropIfStale = (entry: Entry): boolean => isStale(entry) && unacked.delete(entry);
-  const add = (stored: Stored): Entry => {
+  const add = (stored: StoredMessage): Entry => {
     const entry = backlog.add(stored);
     unacked.set(entry, entry);
     oldestMs = Math.min(oldestMs, entry.publishTimeMs);
     return entry;
   };
-  const takeIn = (): void => {
-    for (const stored of arriving.splice(0)) add(stored);
+  const admitPending = (): void => {
+    for (const stored of pendingMessages.splice(0)) add(stored);
   };
   const finish = (entry: Entry): void => {
     unacked.delete(entry);
@@ -135,10 +136,10 @@ export function createDelivery(
     if (!entry.isCopy) acked.add({ message, publishTimeMs, bytes });
     backlog.done(entry);
   };
-  const lease = (entry: Entry, consumer: Consumer): Lease => {
-    const deadline = alarm(() => patience.due(made));
-    const { since, givenIn } = patience.given();
-    const made: Lease = {
+  const createLease = (entry: Entry, consumer: Consumer): Lease => {
+    const deadline = createAlarm(() => leaseGrace.due(newLease));
+    const { since, givenIn } = leaseGrace.given();
+    const newLease: Lease = {
       since,
       givenIn,
       ackId: nextAckId(),
@@ -147,34 +148,34 @@ export function createDelivery(
       deliveryAttempt: config().deadLetterPolicy === null ? 0 : entry.countedFailures + 1,
       deadline,
     };
-    leases.set(made.ackId, made);
-    leaseOf.set(entry, made);
+    leases.set(newLease.ackId, newLease);
+    leaseByEntry.set(entry, newLease);
     deadlines.set(deadline, clock.now() + consumer.ackDeadlineSeconds() * 1000);
-    return made;
+    return newLease;
   };
-  const release = (held: Lease, end: LeaseEnd): void => {
-    deadlines.remove(held.deadline);
-    patience.over(held);
-    leases.delete(held.ackId);
-    leaseOf.delete(held.entry);
-    held.consumer.released(held, end);
+  const release = (activeLease: Lease, end: LeaseEnd): void => {
+    deadlines.remove(activeLease.deadline);
+    leaseGrace.over(activeLease);
+    leases.delete(activeLease.ackId);
+    leaseByEntry.delete(activeLease.entry);
+    activeLease.consumer.released(activeLease, end);
   };
-  const putBack = (entry: Entry, until?: Until): void => {
+  const putBack = (entry: Entry, until?: RedeliveryTime): void => {
     for (const later of backlog.putBack(entry, until)) {
-      const revoked = leaseOf.get(later);
+      const revoked = leaseByEntry.get(later);
       if (revoked !== undefined) release(revoked, 'revoked');
     }
   };
-  const backoff = (failures: number): Until | undefined => {
+  const backoff = (failures: number): RedeliveryTime | undefined => {
     const ms = backoffMs(config(), failures);
     return ms > 0 ? { at: clock.now() + ms, among: deadlines } : undefined;
   };
-  /** If `counts` is true, the failure counts as a delivery attempt and increases the backoff. */
-  const fail = (held: Lease, counts: boolean): void => {
-    const { entry } = held;
-    release(held, 'failed');
-    if (!counts) putBack(entry, backoff(entry.failures + 1));
-    else if (!countFailure(held)) putBack(entry, backoff(entry.failures));
+  /** If `countsAsAttempt` is true, the failure counts as a delivery attempt and increases the backoff. */
+  const fail = (activeLease: Lease, countsAsAttempt: boolean): void => {
+    const { entry } = activeLease;
+    release(activeLease, 'failed');
+    if (!countsAsAttempt) putBack(entry, backoff(entry.failures + 1));
+    else if (!countFailure(activeLease)) putBack(entry, backoff(entry.failures));
   };
   /** Counts a failure. Returns true if the message used up its attempts and went to the dead-letter topic. */
   const countFailure = ({ entry, consumer }: Lease): boolean => {
@@ -184,17 +185,19 @@ export function createDelivery(
     entry.countedFailures += 1;
     if (entry.countedFailures < deadLetterPolicy.maxDeliveryAttempts || !toDeadLetters(entry)) return false;
     finish(entry);
-    ended(entry, 'dead-lettered', consumer.kind);
+    onEnded(entry, 'dead-lettered', consumer.kind);
     return true;
   };
-  const nack = (all: readonly Lease[]): void => {
-    const sorted = all.toSorted((a, b) => a.entry.serial - b.entry.serial);
-    for (const held of all) release(held, 'failed');
-    const back = sorted.filter((held) => !countFailure(held)).map(({ entry }) => entry);
+  const nack = (nackedLeases: readonly Lease[]): void => {
+    const sorted = nackedLeases.toSorted((a, b) => a.entry.serial - b.entry.serial);
+    for (const activeLease of nackedLeases) release(activeLease, 'failed');
+    const entriesToRequeue = sorted
+      .filter((activeLease) => !countFailure(activeLease))
+      .map(({ entry }) => entry);
     // Put the messages back in reverse order, so that each key keeps its order and the backoff of its first message
     // applies.
-    for (const entry of back.toReversed()) {
-      putBack(entry, backoff(entry.failures) ?? { at: real.now() + NACK_MS, among: nacked });
+    for (const entry of entriesToRequeue.toReversed()) {
+      putBack(entry, backoff(entry.failures) ?? { at: realClock.now() + NACK_DELAY_MS, among: nackDelays });
     }
   };
   /** Resolves all IDs before any lease is changed. Duplicate IDs count once. */
@@ -204,61 +207,62 @@ export function createDelivery(
     const found: Lease[] = [];
     const invalid: string[] = [];
     for (const id of new Set(ids)) {
-      const held = leases.get(id);
-      if (held === undefined) invalid.push(id);
-      else found.push(held);
+      const activeLease = leases.get(id);
+      if (activeLease === undefined) invalid.push(id);
+      else found.push(activeLease);
     }
     return { found, invalid };
   };
-  const lookOf = (entry: Entry): Waiting => {
+  const describeEntry = (entry: Entry): Waiting => {
     const { message, publishTimeMs, failures, line } = entry;
-    const held = leaseOf.get(entry);
+    const activeLease = leaseByEntry.get(entry);
     const { alarm: wait, setIn } = (line ?? entry).backoff ?? {};
     const isFirst = line === undefined || (line.outstanding.size === 0 && line.waiting.peek() === entry);
-    const at = { message, publishTimeMs, failures };
-    if (held !== undefined) return { ...at, state: 'in flight', untilMs: held.deadline.at };
-    if (!isFirst) return { ...at, state: 'behind its key' };
-    if (wait === undefined || wait.index < 0) return { ...at, state: 'ready' };
+    const commonFields = { message, publishTimeMs, failures };
+    if (activeLease !== undefined)
+      return { ...commonFields, state: 'in flight', untilMs: activeLease.deadline.at };
+    if (!isFirst) return { ...commonFields, state: 'behind its key' };
+    if (wait === undefined || wait.index < 0) return { ...commonFields, state: 'ready' };
     // The delay after a nack is in real time, so it has no `untilMs` on the stack's clock.
-    return { ...at, state: 'backing off', ...(setIn !== nacked && { untilMs: wait.at }) };
+    return { ...commonFields, state: 'backing off', ...(setIn !== nackDelays && { untilMs: wait.at }) };
   };
   const dispatch = (): void => {
     // Delivering may publish a dead letter and re-enter this function. In that case, the loop below runs once more.
     if (dispatching) {
-      again = true;
+      needsAnotherPass = true;
       return;
     }
     dispatching = true;
     try {
       do {
-        again = false;
-        for (let full = 0; backlog.hasReady() && full < consumers.length; ) {
-          turn = (turn + 1) % consumers.length;
-          const consumer = consumers[turn];
-          const room = consumer?.room();
-          const entries = room === undefined ? [] : backlog.take(room, dropIfStale);
-          if (consumer === undefined || entries.length === 0) full += 1;
+        needsAnotherPass = false;
+        for (let busyConsumers = 0; backlog.hasReady() && busyConsumers < consumers.length; ) {
+          consumerIndex = (consumerIndex + 1) % consumers.length;
+          const consumer = consumers[consumerIndex];
+          const capacity = consumer?.room();
+          const entries = capacity === undefined ? [] : backlog.take(capacity, dropIfStale);
+          if (consumer === undefined || entries.length === 0) busyConsumers += 1;
           else {
-            full = 0;
-            consumer.deliver(entries.map((entry) => lease(entry, consumer)));
+            busyConsumers = 0;
+            consumer.deliver(entries.map((entry) => createLease(entry, consumer)));
           }
         }
-      } while (again);
+      } while (needsAnotherPass);
     } finally {
       dispatching = false;
     }
   };
 
   return {
-    enqueue: (stored) => void arriving.push(stored),
+    enqueue: (stored) => void pendingMessages.push(stored),
     admit() {
-      takeIn();
+      admitPending();
       dispatch();
     },
     dispatch,
     join(consumer) {
       // A client that starts pulling after a publish has already received the publish response.
-      takeIn();
+      admitPending();
       consumers.push(consumer);
       dispatch();
     },
@@ -268,33 +272,33 @@ export function createDelivery(
     },
     acknowledge(ids) {
       const { found, invalid } = lookUp(ids);
-      for (const held of found) {
-        patience.answered(held);
-        release(held, 'acked');
-        finish(held.entry);
-        ended(held.entry, 'acknowledged', held.consumer.kind);
+      for (const activeLease of found) {
+        leaseGrace.answered(activeLease);
+        release(activeLease, 'acked');
+        finish(activeLease.entry);
+        onEnded(activeLease.entry, 'acknowledged', activeLease.consumer.kind);
       }
       dispatch();
       return invalid;
     },
     unordered(ids) {
       const { found } = lookUp(ids);
-      const named = new Set(found.map(({ entry }) => entry));
-      const isBehind = ({ entry: { line, serial } }: Lease) =>
-        line?.outstanding.values().some((other) => other.serial < serial && !named.has(other));
-      return found.filter(isBehind).map(({ ackId }) => ackId);
+      const requestedEntries = new Set(found.map(({ entry }) => entry));
+      const hasEarlierOutstanding = ({ entry: { line, serial } }: Lease) =>
+        line?.outstanding.values().some((other) => other.serial < serial && !requestedEntries.has(other));
+      return found.filter(hasEarlierOutstanding).map(({ ackId }) => ackId);
     },
     modifyAckDeadlines(seconds) {
       const { found, invalid } = lookUp(seconds.keys());
       const nacks: Lease[] = [];
-      for (const held of found) {
-        const extension = seconds.get(held.ackId) ?? 0;
+      for (const activeLease of found) {
+        const extension = seconds.get(activeLease.ackId) ?? 0;
         if (extension === 0) {
-          patience.answered(held);
-          nacks.push(held);
+          leaseGrace.answered(activeLease);
+          nacks.push(activeLease);
         } else {
-          patience.extended(held);
-          deadlines.set(held.deadline, clock.now() + extension * 1000);
+          leaseGrace.extended(activeLease);
+          deadlines.set(activeLease.deadline, clock.now() + extension * 1000);
         }
       }
       nack(nacks);
@@ -302,39 +306,39 @@ export function createDelivery(
       return invalid;
     },
     takeBack(taken) {
-      for (const held of taken.toReversed()) {
-        if (leases.get(held.ackId) !== held) continue;
-        release(held, 'revoked');
-        putBack(held.entry);
+      for (const activeLease of taken.toReversed()) {
+        if (leases.get(activeLease.ackId) !== activeLease) continue;
+        release(activeLease, 'revoked');
+        putBack(activeLease.entry);
       }
       dispatch();
     },
     unacked() {
-      takeIn();
-      const [now, keptMs] = [clock.now(), retentionMs()];
+      admitPending();
+      const [now, retentionPeriodMs] = [clock.now(), retentionMs()];
       const all = unacked.toArray();
-      return now - oldestMs <= keptMs
+      return now - oldestMs <= retentionPeriodMs
         ? all
-        : all.filter(({ publishTimeMs }) => now - publishTimeMs <= keptMs);
+        : all.filter(({ publishTimeMs }) => now - publishTimeMs <= retentionPeriodMs);
     },
     look(limit) {
       const found: Waiting[] = [];
       for (const entry of unacked.values()) {
         if (found.length >= limit) return found;
-        if (!isStale(entry)) found.push(lookOf(entry));
+        if (!isStale(entry)) found.push(describeEntry(entry));
       }
-      for (const { message, publishTimeMs } of arriving.slice(0, limit - found.length)) {
+      for (const { message, publishTimeMs } of pendingMessages.slice(0, limit - found.length)) {
         found.push({ message, publishTimeMs, state: 'ready', failures: 0 });
       }
       return found;
     },
     acked: acked.all,
     restart(messages, ackedBefore) {
-      for (const held of leases.values()) release(held, 'revoked');
+      for (const activeLease of leases.values()) release(activeLease, 'revoked');
       deadlines.close();
-      nacked.close();
-      begin();
-      arriving = [];
+      nackDelays.close();
+      resetBacklog();
+      pendingMessages = [];
       unacked.clear();
       acked.replace(new Set(ackedBefore));
       for (const stored of messages) add(stored);
@@ -347,12 +351,12 @@ export function createDelivery(
       );
     },
     outstanding: () => leases.size,
-    awaited: () => patience.waiting() + nacked.size() + arriving.length,
-    backlog: () => backlog.size() + arriving.length,
+    awaited: () => leaseGrace.waiting() + nackDelays.size() + pendingMessages.length,
+    backlog: () => backlog.size() + pendingMessages.length,
     close() {
       deadlines.close();
-      nacked.close();
-      patience.close();
+      nackDelays.close();
+      leaseGrace.close();
       consumers.length = 0;
     },
   };

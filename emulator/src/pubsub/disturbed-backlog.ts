@@ -12,65 +12,65 @@
  */
 import type { Faults } from '../faults/faults.ts';
 import { type Action, REORDER_AT_MOST_MS } from '../faults/plan.ts';
-import { type Backlog, createBacklog, type Entry, type Room } from './backlog.ts';
-import { alarm, type Alarm, type Deadlines } from './deadlines.ts';
+import { type Backlog, createBacklog, type Entry, type ConsumerCapacity } from './backlog.ts';
+import { createAlarm, type Alarm, type Deadlines } from './deadlines.ts';
 import type { Subscription } from './wire.ts';
 
 /** A message that is held back until `left` later messages have been delivered or its alarm fires. */
-type Held = { readonly entry: Entry; left: number; readonly alarm: Alarm };
+type HeldBackMessage = { readonly entry: Entry; left: number; readonly alarm: Alarm };
 
-const KEEPS_ORDER = 'the message has an ordering key on an ordered subscription';
-const EXACTLY_ONCE = 'exactly-once delivery hands out no second copy';
+const ORDERED_SKIP_REASON = 'the message has an ordering key on an ordered subscription';
+const EXACTLY_ONCE_SKIP_REASON = 'exactly-once delivery hands out no second copy';
 
 /** Creates a subscription's backlog, which schedules its alarms in `deadlines`. */
-export type NewBacklog = (deadlines: Deadlines) => Backlog;
+export type BacklogFactory = (deadlines: Deadlines) => Backlog;
 
-export function newBacklogs(
+export function createBacklogFactory(
   faults: Faults | undefined,
   now: () => number,
   config: () => Subscription,
-): NewBacklog {
+): BacklogFactory {
   return (deadlines) => {
     const backlog = createBacklog(config().enableMessageOrdering);
-    return faults === undefined ? backlog : disturbed(backlog, deadlines, faults, now, config);
+    return faults === undefined ? backlog : withDeliveryFaults(backlog, deadlines, faults, now, config);
   };
 }
 
-function disturbed(
+function withDeliveryFaults(
   backlog: Backlog,
   deadlines: Deadlines,
   faults: Faults,
   now: () => number,
   config: () => Subscription,
 ): Backlog {
-  const held = new Set<Held>();
+  const held = new Set<HeldBackMessage>();
   /** Messages whose fault has been applied. They are delivered before any other message. */
-  const due: Entry[] = [];
+  const dueEntries: Entry[] = [];
   /** Delayed messages that were put back into their line. The fault rules are not applied to them again. */
   const decided = new WeakSet<Entry>();
 
   function hold(entry: Entry, left: number, ms: number): void {
-    const one: Held = { entry, left, alarm: alarm(() => release(one)) };
-    held.add(one);
-    deadlines.set(one.alarm, now() + ms);
+    const heldMessage: HeldBackMessage = { entry, left, alarm: createAlarm(() => release(heldMessage)) };
+    held.add(heldMessage);
+    deadlines.set(heldMessage.alarm, now() + ms);
   }
-  function release(one: Held): void {
-    held.delete(one);
-    deadlines.remove(one.alarm);
-    due.push(one.entry);
+  function release(heldMessage: HeldBackMessage): void {
+    held.delete(heldMessage);
+    deadlines.remove(heldMessage.alarm);
+    dueEntries.push(heldMessage.entry);
   }
-  function handedOver(): void {
-    for (const one of held) {
-      one.left -= 1;
-      if (one.left <= 0) release(one);
+  function countDelivery(): void {
+    for (const heldMessage of held) {
+      heldMessage.left -= 1;
+      if (heldMessage.left <= 0) release(heldMessage);
     }
   }
   function decide(entry: Entry): Action | undefined {
     if (decided.delete(entry)) return undefined;
     const { name, enableExactlyOnceDelivery } = config();
     const skip = ({ type }: Action): string | undefined => {
-      if (type === 'reorder' && entry.line !== undefined) return KEEPS_ORDER;
-      return type === 'duplicate' && enableExactlyOnceDelivery ? EXACTLY_ONCE : undefined;
+      if (type === 'reorder' && entry.line !== undefined) return ORDERED_SKIP_REASON;
+      return type === 'duplicate' && enableExactlyOnceDelivery ? EXACTLY_ONCE_SKIP_REASON : undefined;
     };
     return faults.decide('pubsub', 'deliver', name, { skip })?.action;
   }
@@ -81,42 +81,42 @@ function disturbed(
   }
 
   /** Takes one message at a time, because a fault on one message changes which message comes next. */
-  function take(room: Room, isStale: (entry: Entry) => boolean): Entry[] {
+  function take(capacity: ConsumerCapacity, isStale: (entry: Entry) => boolean): Entry[] {
     const taken: Entry[] = [];
     let bytes = 0;
-    const left = (): Room => ({
-      ...room,
-      messages: Math.min(room.messages - taken.length, 1),
-      bytes: room.bytes - bytes,
-      oversize: room.oversize && taken.length === 0,
+    const remainingCapacity = (): ConsumerCapacity => ({
+      ...capacity,
+      messages: Math.min(capacity.messages - taken.length, 1),
+      bytes: capacity.bytes - bytes,
+      oversize: capacity.oversize && taken.length === 0,
       turn: 1,
     });
-    const hand = (entry: Entry): void => {
+    const addToBatch = (entry: Entry): void => {
       taken.push(entry);
       bytes += entry.bytes;
     };
     /** Returns false if the next due message does not fit. */
     const takeDue = (): boolean => {
-      for (let first = due[0]; first !== undefined; first = due[0]) {
-        const rest = left();
+      for (let first = dueEntries[0]; first !== undefined; first = dueEntries[0]) {
+        const rest = remainingCapacity();
         if (rest.messages < 1 || (first.bytes > rest.bytes && !rest.oversize)) return false;
-        due.shift();
-        if (!isStale(first)) hand(first);
+        dueEntries.shift();
+        if (!isStale(first)) addToBatch(first);
       }
       return true;
     };
-    while (takeDue() && taken.length < Math.min(room.messages, room.turn)) {
-      const [entry] = backlog.take(left(), isStale);
+    while (takeDue() && taken.length < Math.min(capacity.messages, capacity.turn)) {
+      const [entry] = backlog.take(remainingCapacity(), isStale);
       if (entry === undefined) break;
       const action = decide(entry);
       if (action?.type === 'delay') delay(entry, action.ms);
       else if (action?.type === 'reorder') {
         hold(entry, action.window, action.atMostMs ?? REORDER_AT_MOST_MS);
       } else {
-        hand(entry);
-        handedOver();
+        addToBatch(entry);
+        countDelivery();
         // Queue the duplicate first, so that it directly follows the original.
-        if (action?.type === 'duplicate') due.unshift(copyOf(entry));
+        if (action?.type === 'duplicate') dueEntries.unshift(copyOf(entry));
       }
     }
     return taken;
@@ -124,17 +124,17 @@ function disturbed(
 
   return {
     add: backlog.add,
-    hasReady: () => due.length > 0 || backlog.hasReady(),
-    take(room, isStale) {
-      const idle = due.length === 0 && held.size === 0;
+    hasReady: () => dueEntries.length > 0 || backlog.hasReady(),
+    take(capacity, isStale) {
+      const idle = dueEntries.length === 0 && held.size === 0;
       return idle && !faults.concern('pubsub', 'deliver', config().name)
-        ? backlog.take(room, isStale)
-        : take(room, isStale);
+        ? backlog.take(capacity, isStale)
+        : take(capacity, isStale);
     },
     // A duplicate has no line, so `done` has no effect for it.
     done: backlog.done,
     putBack: (entry, until) => (entry.isCopy ? [] : backlog.putBack(entry, until)),
-    size: () => backlog.size() + held.size + due.length,
+    size: () => backlog.size() + held.size + dueEntries.length,
   };
 }
 

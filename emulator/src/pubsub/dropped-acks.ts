@@ -11,9 +11,9 @@ import type { SubscriptionState } from './subscription-state.ts';
 export type DropsAck = (method: 'Acknowledge' | 'ModifyAckDeadline', subscription: string) => boolean;
 
 /** Returns the subscription with this name, or undefined if it does not exist. */
-type Find = (name: string) => SubscriptionState | undefined;
+type FindSubscription = (name: string) => SubscriptionState | undefined;
 
-export function skipDropAck(find: Find): SkipCall {
+export function skipDropAck(find: FindSubscription): SkipCall {
   return ({ type }, subscription) => {
     if (type !== 'drop-ack') return undefined;
     const state = find(subscription);
@@ -28,7 +28,7 @@ export function skipDropAck(find: Find): SkipCall {
  * For acks and deadline changes sent on a stream. They count as calls of the unary method, but only `drop-ack` rules
  * apply to them.
  */
-export function dropsAck(faults: Faults | undefined, find: Find): DropsAck {
+export function dropsAck(faults: Faults | undefined, find: FindSubscription): DropsAck {
   if (faults === undefined) return () => false;
   const skipFor = skipDropAck(find);
   return (method, subscription) =>

@@ -18,33 +18,35 @@ const UNORDERED = 'TRANSIENT_FAILURE_UNORDERED_ACK_ID';
 /** HTTP/2 peers reject headers over 64 KiB, and base64 adds a third. IDs beyond this size are left out of the error. */
 const MAX_DETAIL_BYTES = 32_768;
 /** The size of a metadata entry without its ID: the value plus three tags with their lengths. */
-const ENTRY_BYTES = UNORDERED.length + 8;
+const ENTRY_OVERHEAD_BYTES = UNORDERED.length + 8;
 
-export type RefusedIds = Omit<Confirmation, 'ackIds'>;
+export type RejectedAckIds = Omit<Confirmation, 'ackIds'>;
 
 /**
  * With ordering keys, the service only accepts acks in order (see the page linked above). An out-of-order ack fails
  * with a transient error and keeps its lease, so the client retries it.
  */
-export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]): RefusedIds {
+export function acknowledgeInOrder(delivery: Delivery, ackIds: readonly string[]): RejectedAckIds {
   const unordered = new Set(delivery.unordered(ackIds));
   const invalidAckIds = delivery.acknowledge(ackIds.filter((id) => !unordered.has(id)));
   return { invalidAckIds, unorderedAckIds: [...unordered] };
 }
 
 /** Throws INVALID_ARGUMENT with error details if any ack ID was rejected. */
-export function assertAllValid({ invalidAckIds, unorderedAckIds = [] }: RefusedIds): void {
-  const all = [
+export function assertAllValid({ invalidAckIds, unorderedAckIds = [] }: RejectedAckIds): void {
+  const failures = [
     ...unorderedAckIds.map((id) => [id, UNORDERED] as const),
     ...invalidAckIds.map((id) => [id, INVALID] as const),
   ];
-  if (all.length === 0) return;
+  if (failures.length === 0) return;
   let bytes = 0;
-  const named = all.filter(([id]) => (bytes += Buffer.byteLength(id) + ENTRY_BYTES) <= MAX_DETAIL_BYTES);
+  const listedFailures = failures.filter(
+    ([id]) => (bytes += Buffer.byteLength(id) + ENTRY_OVERHEAD_BYTES) <= MAX_DETAIL_BYTES,
+  );
   throw new DetailedError(status.INVALID_ARGUMENT, MESSAGE, {
     type: 'ErrorInfo',
     reason: 'EXACTLY_ONCE_ACKID_FAILURE',
     domain: 'pubsub.googleapis.com',
-    metadata: Object.fromEntries(named),
+    metadata: Object.fromEntries(listedFailures),
   });
 }

@@ -19,26 +19,26 @@ export type Expiration = Readonly<{
   idleMs(): number | undefined;
 }>;
 
-/** `connected` reports whether a stream or pull is open, which counts as continuous activity. */
+/** `isConnected` reports whether a stream or pull is open, which counts as continuous activity. */
 export function expiration(
   now: () => number,
   config: () => Subscription,
-  connected: () => boolean,
+  isConnected: () => boolean,
 ): Expiration {
   let lastUsedMs = now();
-  const idle = (): number => (connected() ? 0 : now() - lastUsedMs);
-  const isOver = (): boolean => {
+  const idleTimeMs = (): number => (isConnected() ? 0 : now() - lastUsedMs);
+  const hasExpired = (): boolean => {
     const ttl = config().expirationPolicy?.ttl;
-    return ttl !== null && ttl !== undefined && idle() >= durationMs(ttl);
+    return ttl !== null && ttl !== undefined && idleTimeMs() >= durationMs(ttl);
   };
   return {
     used() {
-      if (!isOver()) lastUsedMs = now();
+      if (!hasExpired()) lastUsedMs = now();
     },
     restore(idleMs) {
       lastUsedMs = now() - idleMs;
     },
-    isOver,
-    idleMs: () => (config().expirationPolicy?.ttl ? idle() : undefined),
+    isOver: hasExpired,
+    idleMs: () => (config().expirationPolicy?.ttl ? idleTimeMs() : undefined),
   };
 }

@@ -1,6 +1,6 @@
 /** String literals of the filter language: double quotes, with the escape sequences of C. */
 
-const SIMPLE: Readonly<Record<string, string>> = {
+const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\',
   '"': '"',
   "'": "'",
@@ -15,7 +15,7 @@ const SIMPLE: Readonly<Record<string, string>> = {
   v: '\v',
 };
 /** Matches hexadecimal, Unicode and octal escapes. Each represents one code point. */
-const CODE = /x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|([0-3][0-7]{2})/y;
+const CODE_POINT_ESCAPE = /x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|([0-3][0-7]{2})/y;
 const MAX_CODE_POINT = 0x10_ff_ff;
 
 /**
@@ -25,30 +25,30 @@ const MAX_CODE_POINT = 0x10_ff_ff;
 export function readString(
   source: string,
   start: number,
-  fail: (wanted: string, where: number) => never,
+  fail: (expected: string, errorPosition: number) => never,
 ): Readonly<{ value: string; end: number }> {
   let value = '';
-  let at = start + 1;
+  let position = start + 1;
   for (;;) {
-    const next = source[at];
-    if (next === undefined) return fail('a closing double quote', at);
-    if (next === '"') return { value, end: at + 1 };
+    const next = source[position];
+    if (next === undefined) return fail('a closing double quote', position);
+    if (next === '"') return { value, end: position + 1 };
     if (next !== '\\') {
       value += next;
-      at += 1;
+      position += 1;
       continue;
     }
-    const simple = SIMPLE[source[at + 1] ?? ''];
-    if (simple !== undefined) {
-      value += simple;
-      at += 2;
+    const escapedChar = SIMPLE_ESCAPES[source[position + 1] ?? ''];
+    if (escapedChar !== undefined) {
+      value += escapedChar;
+      position += 2;
       continue;
     }
-    CODE.lastIndex = at + 1;
-    const [all = '', x, u, U, octal] = CODE.exec(source) ?? [];
+    CODE_POINT_ESCAPE.lastIndex = position + 1;
+    const [escapeText = '', x, u, U, octal] = CODE_POINT_ESCAPE.exec(source) ?? [];
     const code = octal === undefined ? Number.parseInt(x ?? u ?? U ?? '', 16) : Number.parseInt(octal, 8);
-    if (Number.isNaN(code) || code > MAX_CODE_POINT) return fail('an escape sequence', at);
+    if (Number.isNaN(code) || code > MAX_CODE_POINT) return fail('an escape sequence', position);
     value += String.fromCodePoint(code);
-    at += 1 + all.length;
+    position += 1 + escapeText.length;
   }
 }

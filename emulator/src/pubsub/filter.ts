@@ -36,105 +36,106 @@ export function parseFilter(source: string): Filter {
 }
 
 function parse(source: string): Filter {
-  let at = 0;
+  let position = 0;
 
-  const fail = (wanted: string, where = at): never => {
-    const found = where < source.length ? `'${source.slice(where, where + 12)}'` : 'the end';
+  const fail = (expected: string, errorPosition = position): never => {
+    const found =
+      errorPosition < source.length ? `'${source.slice(errorPosition, errorPosition + 12)}'` : 'the end';
     throw invalidArgument(
-      `Invalid filter given (filter=${source}): ${wanted} expected at character ${where + 1}, found ${found}.`,
+      `Invalid filter given (filter=${source}): ${expected} expected at character ${errorPosition + 1}, found ${found}.`,
     );
   };
   const match = (pattern: RegExp): string => {
-    pattern.lastIndex = at;
+    pattern.lastIndex = position;
     return pattern.exec(source)?.[0] ?? '';
   };
   const skipSpace = (): void => {
-    at += match(SPACE).length;
+    position += match(SPACE).length;
   };
-  const takes = (symbol: string): boolean => {
+  const consume = (symbol: string): boolean => {
     skipSpace();
-    if (!source.startsWith(symbol, at)) return false;
-    at += symbol.length;
+    if (!source.startsWith(symbol, position)) return false;
+    position += symbol.length;
     return true;
   };
-  const takesWord = (word: string): boolean => {
+  const consumeWord = (word: string): boolean => {
     skipSpace();
     if (match(WORD) !== word) return false;
-    at += word.length;
+    position += word.length;
     return true;
   };
-  const need = (symbol: string): void => {
-    if (!takes(symbol)) fail(`'${symbol}'`);
+  const expectSymbol = (symbol: string): void => {
+    if (!consume(symbol)) fail(`'${symbol}'`);
   };
-  const text = (): string => {
+  const parseString = (): string => {
     skipSpace();
-    if (source[at] !== '"') fail('a string in double quotes');
-    const { value, end } = readString(source, at, fail);
-    at = end;
+    if (source[position] !== '"') fail('a string in double quotes');
+    const { value, end } = readString(source, position, fail);
+    position = end;
     return value;
   };
-  const key = (): string => {
+  const parseKey = (): string => {
     skipSpace();
-    if (source[at] === '"') return text();
+    if (source[position] === '"') return parseString();
     const word = match(WORD);
     if (word === '') fail('an attribute key');
-    at += word.length;
+    position += word.length;
     return word;
   };
-  const attribute = (): string => {
-    if (!takesWord('attributes')) fail("'attributes'");
-    need('.');
-    return key();
+  const parseAttribute = (): string => {
+    if (!consumeWord('attributes')) fail("'attributes'");
+    expectSymbol('.');
+    return parseKey();
   };
-  const condition = (): Filter => {
-    if (takesWord('hasPrefix')) {
-      need('(');
-      const name = attribute();
-      need(',');
-      const prefix = text();
-      need(')');
+  const parseCondition = (): Filter => {
+    if (consumeWord('hasPrefix')) {
+      expectSymbol('(');
+      const name = parseAttribute();
+      expectSymbol(',');
+      const prefix = parseString();
+      expectSymbol(')');
       return (attributes) => valueOf(attributes, name)?.startsWith(prefix) ?? false;
     }
-    if (!takesWord('attributes')) fail("'attributes', 'hasPrefix', 'NOT' or '('");
-    if (takes(':')) {
-      const name = key();
+    if (!consumeWord('attributes')) fail("'attributes', 'hasPrefix', 'NOT' or '('");
+    if (consume(':')) {
+      const name = parseKey();
       return (attributes) => Object.hasOwn(attributes, name);
     }
-    if (!takes('.')) fail("'.' or ':'");
-    const name = key();
-    const equal = takes('=');
-    if (!equal && !takes('!=')) fail("'=' or '!='");
-    const value = text();
+    if (!consume('.')) fail("'.' or ':'");
+    const name = parseKey();
+    const equal = consume('=');
+    if (!equal && !consume('!=')) fail("'=' or '!='");
+    const value = parseString();
     return (attributes) => (valueOf(attributes, name) === value) === equal;
   };
-  const term = (): Filter => {
-    const negated = takesWord('NOT') || takes('-');
+  const parseTerm = (): Filter => {
+    const negated = consumeWord('NOT') || consume('-');
     let inner: Filter;
-    if (takes('(')) {
-      inner = expression();
-      need(')');
+    if (consume('(')) {
+      inner = parseExpression();
+      expectSymbol(')');
     } else {
-      inner = condition();
+      inner = parseCondition();
     }
     return negated ? (attributes) => !inner(attributes) : inner;
   };
-  const expression = (): Filter => {
-    const terms = [term()];
-    const operator = takesWord('AND') ? 'AND' : takesWord('OR') ? 'OR' : undefined;
+  const parseExpression = (): Filter => {
+    const terms = [parseTerm()];
+    const operator = consumeWord('AND') ? 'AND' : consumeWord('OR') ? 'OR' : undefined;
     if (operator === undefined) return terms[0] ?? fail('an expression');
-    do terms.push(term());
-    while (takesWord(operator));
-    const start = at;
-    if (takesWord('AND') || takesWord('OR')) fail('parentheses around what AND and OR combine', start);
+    do terms.push(parseTerm());
+    while (consumeWord(operator));
+    const start = position;
+    if (consumeWord('AND') || consumeWord('OR')) fail('parentheses around what AND and OR combine', start);
     return operator === 'AND'
-      ? (attributes) => terms.every((one) => one(attributes))
-      : (attributes) => terms.some((one) => one(attributes));
+      ? (attributes) => terms.every((matches) => matches(attributes))
+      : (attributes) => terms.some((matches) => matches(attributes));
   };
 
-  const whole = expression();
+  const filter = parseExpression();
   skipSpace();
-  if (at < source.length) fail("'AND', 'OR' or the end");
-  return whole;
+  if (position < source.length) fail("'AND', 'OR' or the end");
+  return filter;
 }
 
 const valueOf = (attributes: Attributes, key: string): string | undefined =>

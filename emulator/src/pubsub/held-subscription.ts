@@ -5,24 +5,24 @@
 import type { Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
 import type { Identity } from '../identity.ts';
-import { toDeadLetters } from './dead-letter.ts';
+import { forwardToDeadLetterTopic } from './dead-letter.ts';
 import { createDelivery } from './delivery.ts';
-import { newBacklogs } from './disturbed-backlog.ts';
+import { createBacklogFactory } from './disturbed-backlog.ts';
 import { parseFilter } from './filter.ts';
 import { startPush, type Push } from './push.ts';
 import { expiration } from './expiration.ts';
-import type { Recent } from './recent.ts';
+import type { RecentDeliveries } from './recent.ts';
 import { endCalls, type SubscriptionState } from './subscription-state.ts';
 import { durationMs, type PubsubMessage, type Subscription } from './wire.ts';
 
-export type Held = SubscriptionState & {
+export type ActiveSubscription = SubscriptionState & {
   current: Subscription;
   push: Push | undefined;
   /** The clock for the subscription's timers. They do not fire after the subscription has expired. */
   readonly clock: Clock;
 };
 
-export type HeldPorts = Readonly<{
+export type ActiveSubscriptionPorts = Readonly<{
   clock: Clock;
   log: (line: string) => void;
   /** Signs the tokens of authenticated pushes. */
@@ -35,56 +35,65 @@ export type HeldPorts = Readonly<{
   topics: Readonly<{ has(name: string): boolean }>;
   publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
   topicRetentionMs: (topic: string) => number;
-  recent: Recent;
+  recent: RecentDeliveries;
   /** Returns false if the subscription has expired, and deletes it in that case. */
-  lives: (held: Held) => boolean;
+  lives: (activeSubscription: ActiveSubscription) => boolean;
 }>;
 
 /** Creates the runtime state. Pushing does not start until `setPush` is called. */
-export function holdSubscription(ports: HeldPorts, config: Subscription, nextAckId: () => string): Held {
+export function createActiveSubscription(
+  ports: ActiveSubscriptionPorts,
+  config: Subscription,
+  nextAckId: () => string,
+): ActiveSubscription {
   const { log, faults, topics, publish, topicRetentionMs, lives, recent } = ports;
   const { now } = ports.clock;
   const clock: Clock = {
     ...ports.clock,
-    after: (milliseconds, act) => ports.clock.after(milliseconds, () => void (lives(held) && act())),
+    after: (milliseconds, callback) =>
+      ports.clock.after(milliseconds, () => void (lives(activeSubscription) && callback())),
   };
-  const changing: Pick<Held, 'current' | 'push'> = { current: config, push: undefined };
-  const current = (): Subscription => changing.current;
+  const mutableState: Pick<ActiveSubscription, 'current' | 'push'> = { current: config, push: undefined };
+  const current = (): Subscription => mutableState.current;
   // A seek can reach any message that the topic retains, so use the longer of the two retention periods.
   const retentionMs = (): number => {
     const { messageRetentionDuration, topic } = current();
-    const own = messageRetentionDuration === null ? Infinity : durationMs(messageRetentionDuration);
-    return Math.max(own, topicRetentionMs(topic));
+    const subscriptionRetentionMs =
+      messageRetentionDuration === null ? Infinity : durationMs(messageRetentionDuration);
+    return Math.max(subscriptionRetentionMs, topicRetentionMs(topic));
   };
   const delivery = createDelivery(
     clock,
     current,
-    newBacklogs(faults, now, current),
+    createBacklogFactory(faults, now, current),
     nextAckId,
-    toDeadLetters(current, topics, publish, log),
+    forwardToDeadLetterTopic(current, topics, publish, log),
     retentionMs,
     ({ message, publishTimeMs, bytes, failures }, how, by) => {
       const subscription = current().name;
       recent.add({ subscription, message, publishTimeMs, endedMs: now(), how, by, failures }, bytes);
     },
   );
-  const pushing = (): number => changing.push?.inFlight() ?? 0;
+  const countPushesInFlight = (): number => mutableState.push?.inFlight() ?? 0;
   const matches = parseFilter(config.filter);
-  const open: Held['open'] = new Map();
-  const held = Object.assign(changing, {
+  const open: ActiveSubscription['open'] = new Map();
+  const activeSubscription = Object.assign(mutableState, {
     clock,
     config: current,
     delivery,
     expiration: expiration(now, current, () => open.size > 0),
     matches,
-    pushing,
+    pushing: countPushesInFlight,
     open,
   });
-  return held;
+  return activeSubscription;
 }
 
 /** Starts, replaces or stops the push consumer to match the current configuration. */
-export function setPush({ log, identity, faults, remoteTargets, pushBackoff }: HeldPorts, state: Held): void {
+export function setPush(
+  { log, identity, faults, remoteTargets, pushBackoff }: ActiveSubscriptionPorts,
+  state: ActiveSubscription,
+): void {
   const { clock, config, delivery, expiration } = state;
   state.push?.stop();
   const { detached } = state.current;
@@ -100,7 +109,7 @@ export function setPush({ log, identity, faults, remoteTargets, pushBackoff }: H
 }
 
 /** Permanently stops the subscription's calls, pushes and timers. */
-export function dropHeld(state: Held, error: Error): void {
+export function closeSubscription(state: ActiveSubscription, error: Error): void {
   endCalls(state, error);
   state.push?.abort();
   // Revoke the outstanding deliveries, so that they cannot fail later and reach a dead-letter topic.

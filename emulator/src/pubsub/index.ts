@@ -9,16 +9,16 @@
 import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
-import { restartable } from '../faults/restart.ts';
+import { makeRestartable } from '../faults/restart.ts';
 import { rpcFaults } from '../faults/rpc.ts';
 import { serve, type RunningServer } from '../edge/grpc-server.ts';
 import { StatusError } from '../edge/status.ts';
 import { guardCalls } from '../iam/guard.ts';
-import type { CallerNow, IamPorts } from '../iam/methods.ts';
+import type { GetCaller, IamPorts } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
-import { pubsubLook, type PubsubLook } from './look.ts';
+import { createPubsubInspector, type PubsubLook } from './look.ts';
 import { dropsAck, skipDropAck } from './dropped-acks.ts';
-import { pubsubCheck } from './permissions.ts';
+import { pubsubPermissionCheck } from './permissions.ts';
 import { policyMethods } from './policy-methods.ts';
 import { pubsubServiceDefinitions } from '../edge/protos.ts';
 import { runAtOnce } from '../steps.ts';
@@ -43,7 +43,7 @@ export type PubsubOptions = Readonly<{
    * Returns the IAM member whose permissions apply to each call, such as `serviceAccount:a@p.iam.gserviceaccount.com`.
    * If this option is missing or returns undefined, policies are stored but not enforced.
    */
-  caller?: CallerNow;
+  caller?: GetCaller;
   /** Allows pushes to addresses on other machines. Default: false, and such a push fails. */
   remoteTargets?: boolean;
   /** A nack of a push pauses the whole subscription for up to 60 s, as in Pub/Sub. Default: false. */
@@ -115,12 +115,15 @@ export async function startPubsub({
   const registry = createRegistry({ clock, log, identity, faults, remoteTargets, pushBackoff });
   const { policies, resource } = registry;
   const iam: IamPorts = { policies, resource, caller: caller ?? (() => undefined) };
-  const disturb = faults && rpcFaults(faults, 'pubsub', skipDropAck(registry.find));
-  const intercept = caller === undefined ? disturb : guardCalls(pubsubCheck(registry, iam), disturb);
+  const faultInterceptor = faults && rpcFaults(faults, 'pubsub', skipDropAck(registry.find));
+  const intercept =
+    caller === undefined
+      ? faultInterceptor
+      : guardCalls(pubsubPermissionCheck(registry, iam), faultInterceptor);
   const server = await serve(
     port,
     [
-      [publisher, publisherMethods(registry, log, (peer, act) => server.afterReply(peer, act))],
+      [publisher, publisherMethods(registry, log, (peer, callback) => server.afterReply(peer, callback))],
       [subscriber, subscriberMethods(registry, clock, log, dropsAck(faults, registry.find))],
       [schemaService, schemaMethods(registry, log)],
       [iamPolicy, policyMethods(iam, log)],
@@ -138,7 +141,7 @@ export async function startPubsub({
     capture: () => capturePubsub(registry),
     prepare: (saved: unknown) => preparePubsub(registry, saved),
   };
-  const restarts = restartable(faults, 'pubsub', clock, server, state, log);
+  const restarts = makeRestartable(faults, 'pubsub', clock, server, state, log);
   const inFlight = (): number => {
     let count = 0;
     for (const { pushing, delivery } of registry.states()) count += pushing() + delivery.awaited();
@@ -163,7 +166,7 @@ export async function startPubsub({
     prepare: restarts.prepare,
     inFlight,
     underWay: inFlight,
-    look: pubsubLook(registry),
+    look: createPubsubInspector(registry),
     stats() {
       const states = [...registry.states()];
       return {

@@ -8,7 +8,7 @@ import { invalidArgument } from '../edge/status.ts';
 import { snakeCase } from '../edge/proto-json.ts';
 import type { Ingestion, IngestionSource } from './wire.ts';
 
-type Kind = Readonly<{
+type SourceSpec = Readonly<{
   title: string;
   /** The required string fields. */
   required: readonly string[];
@@ -16,75 +16,83 @@ type Kind = Readonly<{
   denied: string;
 }>;
 
-const ACCOUNT = 'gcpServiceAccount';
+const SERVICE_ACCOUNT_FIELD = 'gcpServiceAccount';
 
-const KINDS: Readonly<Record<IngestionSource, Kind>> = {
+const SOURCE_SPECS: Readonly<Record<IngestionSource, SourceSpec>> = {
   awsKinesis: {
     title: 'AwsKinesis',
-    required: ['streamArn', 'consumerArn', 'awsRoleArn', ACCOUNT],
+    required: ['streamArn', 'consumerArn', 'awsRoleArn', SERVICE_ACCOUNT_FIELD],
     denied: 'KINESIS_PERMISSION_DENIED',
   },
   cloudStorage: { title: 'CloudStorage', required: ['bucket'], denied: 'CLOUD_STORAGE_PERMISSION_DENIED' },
   azureEventHubs: {
     title: 'AzureEventHubs',
-    required: ['resourceGroup', 'namespace', 'eventHub', 'clientId', 'tenantId', 'subscriptionId', ACCOUNT],
+    required: [
+      'resourceGroup',
+      'namespace',
+      'eventHub',
+      'clientId',
+      'tenantId',
+      'subscriptionId',
+      SERVICE_ACCOUNT_FIELD,
+    ],
     denied: 'EVENT_HUBS_PERMISSION_DENIED',
   },
   awsMsk: {
     title: 'AwsMsk',
-    required: ['clusterArn', 'topic', 'awsRoleArn', ACCOUNT],
+    required: ['clusterArn', 'topic', 'awsRoleArn', SERVICE_ACCOUNT_FIELD],
     denied: 'MSK_PERMISSION_DENIED',
   },
   confluentCloud: {
     title: 'ConfluentCloud',
-    required: ['bootstrapServer', 'clusterId', 'topic', 'identityPoolId', ACCOUNT],
+    required: ['bootstrapServer', 'clusterId', 'topic', 'identityPoolId', SERVICE_ACCOUNT_FIELD],
     denied: 'CONFLUENT_CLOUD_PERMISSION_DENIED',
   },
 };
-const SOURCES = Object.keys(KINDS) as readonly IngestionSource[];
+const SOURCES = Object.keys(SOURCE_SPECS) as readonly IngestionSource[];
 const FORMATS = ['textFormat', 'avroFormat', 'pubsubAvroFormat'] as const;
 
 /**
  * Validates the settings. Throws INVALID_ARGUMENT, with the wording of Google's emulator, if the source is missing or
  * incomplete.
  */
-export function ingestion(given: Ingestion | null): Ingestion | null {
-  if (given === null) return null;
-  const source = SOURCES.find((name) => given[name]);
-  const fields = source && given[source];
+export function parseIngestion(settings: Ingestion | null): Ingestion | null {
+  if (settings === null) return null;
+  const source = SOURCES.find((name) => settings[name]);
+  const fields = source && settings[source];
   if (!source || !fields) throw invalidArgument('No ingestion source provided');
-  const { title, required, denied } = KINDS[source];
+  const { title, required, denied } = SOURCE_SPECS[source];
   const missing = required.filter((field) => !fields[field]);
   if (missing.length > 0) {
     throw invalidArgument(
       `Missing required fields for ${title} ingestion settings: ${missing.map(snakeCase).join(', ')}`,
     );
   }
-  const texts = Object.fromEntries(required.map((field) => [field, fields[field]]));
-  const more = source === 'cloudStorage' ? cloudStorage(fields) : {};
-  const { platformLogsSettings } = given;
+  const requiredValues = Object.fromEntries(required.map((field) => [field, fields[field]]));
+  const extraSettings = source === 'cloudStorage' ? parseCloudStorage(fields) : {};
+  const { platformLogsSettings } = settings;
   return {
-    [source]: { state: denied, ...texts, ...more },
+    [source]: { state: denied, ...requiredValues, ...extraSettings },
     ...(platformLogsSettings && { platformLogsSettings: { severity: platformLogsSettings.severity } }),
   };
 }
 
-type Given = Readonly<Record<string, unknown>>;
+type RawSettings = Readonly<Record<string, unknown>>;
 
-function cloudStorage(given: Given): object {
-  const { bucket, matchGlob, minimumObjectCreateTime } = given;
+function parseCloudStorage(settings: RawSettings): object {
+  const { bucket, matchGlob, minimumObjectCreateTime } = settings;
   // "Without any prefix like gs://": google/pubsub/v1/pubsub.proto
   if (String(bucket).includes('/')) throw invalidArgument(`Invalid bucket name: ${String(bucket)}`);
-  const format = FORMATS.find((name) => given[name]) ?? 'textFormat';
+  const format = FORMATS.find((name) => settings[name]) ?? 'textFormat';
   return {
-    [format]: format === 'textFormat' ? textFormat(given['textFormat']) : {},
+    [format]: format === 'textFormat' ? parseTextFormat(settings['textFormat']) : {},
     ...(matchGlob ? { matchGlob } : {}),
     ...(minimumObjectCreateTime ? { minimumObjectCreateTime } : {}),
   };
 }
 
-function textFormat(given: unknown): object {
-  const { delimiter } = (given ?? {}) as Readonly<{ delimiter?: string }>;
+function parseTextFormat(settings: unknown): object {
+  const { delimiter } = (settings ?? {}) as Readonly<{ delimiter?: string }>;
   if (delimiter !== undefined && delimiter.length !== 1) {
     throw invalidArgument(
       `Delimiter for Cloud Storage ingestion text format must be a single character. Delimiter provided: ${delimiter}`,

@@ -5,8 +5,8 @@ const MAX_LABELS = 64;
 /** The maximum length of a key or a value, in characters. */
 const MAX_LENGTH = 63;
 /** Lowercase letters, letters of scripts that have no case, digits, underscores and dashes; a key begins with a letter. */
-const KEY = /^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]*$/u;
-const VALUE = /^[\p{Ll}\p{Lo}\p{N}_-]*$/u;
+const KEY_PATTERN = /^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]*$/u;
+const VALUE_PATTERN = /^[\p{Ll}\p{Lo}\p{N}_-]*$/u;
 
 /** Throws INVALID_ARGUMENT that names the first invalid label. */
 export function assertLabels(labels: Readonly<Record<string, string>>): void {
@@ -15,12 +15,12 @@ export function assertLabels(labels: Readonly<Record<string, string>>): void {
     throw invalidArgument(`A resource can have ${MAX_LABELS} labels, not ${entries.length}.`);
   }
   for (const [key, value] of entries) {
-    if (!KEY.test(key) || tooLong(key)) {
+    if (!KEY_PATTERN.test(key) || tooLong(key)) {
       throw invalidArgument(
         `Invalid label key "${key}": 1 to ${MAX_LENGTH} lowercase letters, digits, _ and -, a letter first.`,
       );
     }
-    if (!VALUE.test(value) || tooLong(value)) {
+    if (!VALUE_PATTERN.test(value) || tooLong(value)) {
       throw invalidArgument(
         `Invalid value "${value}" of the label ${key}: up to ${MAX_LENGTH} lowercase letters, digits, _ and -.`,
       );

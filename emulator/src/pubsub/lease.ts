@@ -1,6 +1,6 @@
 /** Types for an unsettled delivery (a lease) and the consumer that holds it. */
 import type { Move } from '../clock.ts';
-import type { Entry, Room } from './backlog.ts';
+import type { Entry, ConsumerCapacity } from './backlog.ts';
 import type { Alarm } from './deadlines.ts';
 import type { ReceivedMessage } from './wire.ts';
 
@@ -24,13 +24,13 @@ export type Consumer = Readonly<{
   kind: 'stream' | 'pull' | 'push';
   ackDeadlineSeconds(): number;
   /** Returns the consumer's free capacity, or undefined if it cannot accept messages now. */
-  room(): Room | undefined;
+  room(): ConsumerCapacity | undefined;
   deliver(leases: readonly Lease[]): void;
   /** Called when the lease ends, for any reason. */
   released(lease: Lease, end: LeaseEnd): void;
 }>;
 
-export const received = ({ ackId, entry, deliveryAttempt }: Lease): ReceivedMessage => ({
+export const toReceivedMessage = ({ ackId, entry, deliveryAttempt }: Lease): ReceivedMessage => ({
   ackId,
   message: entry.message,
   deliveryAttempt,

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
 import { createDelivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';
-import { newBacklogs } from './disturbed-backlog.ts';
+import { createBacklogFactory } from './disturbed-backlog.ts';
 import { type Ended, recent } from './recent.ts';
 import type { Subscription } from './wire.ts';
 
@@ -22,7 +22,7 @@ function subscription() {
   const delivery = createDelivery(
     clock,
     () => config,
-    newBacklogs(undefined, clock.now, () => config),
+    createBacklogFactory(undefined, clock.now, () => config),
     () => `ack-${++ids}`,
     () => false,
     () => Infinity,

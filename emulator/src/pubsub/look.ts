@@ -2,7 +2,7 @@
  * Read-only access to the server's state, for inspection by a person. It consumes no message, lease or delivery attempt
  * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
  */
-import type { Ended, Totals } from './recent.ts';
+import type { Ended, DeliveryTotals } from './recent.ts';
 import type { Registry } from './registry.ts';
 import type { Waiting } from './waiting.ts';
 import type { Subscription, Topic } from './wire.ts';
@@ -22,12 +22,12 @@ export type PubsubLook = Readonly<{
   waiting(subscription: string, limit: number): readonly Waiting[];
   /** Returns the most recently finished deliveries, newest first. */
   ended(): readonly Ended[];
-  totals(subscription: string): Totals;
+  totals(subscription: string): DeliveryTotals;
   /** The names of a topic's snapshots. */
   snapshots(topic: string): readonly string[];
 }>;
 
-export function pubsubLook(registry: Registry): PubsubLook {
+export function createPubsubInspector(registry: Registry): PubsubLook {
   return {
     topics: () =>
       [...registry.topicNames()].map((name) => ({

@@ -10,24 +10,24 @@ import { invalidArgument, notFound, StatusError } from '../edge/status.ts';
 export const DELETED_TOPIC = '_deleted-topic_';
 
 /** A resource ID has 3 to 255 characters and starts with a letter. */
-const ID = /^[A-Za-z][A-Za-z0-9\-_.~+%]{2,254}$/;
-const PROJECT = /^projects\/([^/]+)$/;
+const ID_PATTERN = /^[A-Za-z][A-Za-z0-9\-_.~+%]{2,254}$/;
+const PROJECT_PATTERN = /^projects\/([^/]+)$/;
 
 export type Collection = 'topics' | 'subscriptions' | 'snapshots' | 'schemas';
 
 /** Throws INVALID_ARGUMENT unless `name` is a valid name in the collection, such as `projects/P/topics/T`. */
 export function assertName(collection: Collection, name: string): void {
   const [projects, project, kind, id, ...rest] = name.split('/');
-  const legal =
+  const isValid =
     projects === 'projects' &&
     project !== undefined &&
     project !== '' &&
     kind === collection &&
     id !== undefined &&
-    ID.test(id) &&
+    ID_PATTERN.test(id) &&
     !id.startsWith('goog') &&
     rest.length === 0;
-  if (!legal) {
+  if (!isValid) {
     throw invalidArgument(
       `Invalid resource name given (name=${name}). Refer to https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names for more information.`,
     );
@@ -39,7 +39,7 @@ export function assertName(collection: Collection, name: string): void {
  * `projects/P`.
  */
 export function projectPrefix(name: string, collection: Collection): string {
-  if (!PROJECT.test(name)) throw invalidArgument(`Invalid project name given (name=${name}).`);
+  if (!PROJECT_PATTERN.test(name)) throw invalidArgument(`Invalid project name given (name=${name}).`);
   return `${name}/${collection}/`;
 }
 
@@ -56,7 +56,7 @@ export const resourceNotFound = (name: string): StatusError =>
   notFound(`Resource not found (resource=${idOf(name)}).`);
 
 /** Always throws: INVALID_ARGUMENT if the name is malformed, and NOT_FOUND otherwise. */
-export function refuseMissing(collection: Collection, name: string): never {
+export function throwMissingResource(collection: Collection, name: string): never {
   assertName(collection, name);
   throw resourceNotFound(name);
 }

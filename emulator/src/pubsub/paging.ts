@@ -3,17 +3,17 @@ import { invalidArgument } from '../edge/status.ts';
 import type { Paging } from './wire.ts';
 
 /** The default and maximum page sizes. The real service does not publish its values. */
-const DEFAULT_PAGE = 100;
-const LARGEST_PAGE = 1000;
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 1000;
 
 export type Page = Readonly<{ names: readonly string[]; nextPageToken: string }>;
 
 /** Throws INVALID_ARGUMENT for a negative page size or an invalid page token. */
-export function page(all: Iterable<string>, { pageSize, pageToken }: Paging): Page {
+export function paginate(allNames: Iterable<string>, { pageSize, pageToken }: Paging): Page {
   if (pageSize < 0) throw invalidArgument(`page_size must not be negative: ${pageSize}`);
-  const after = pageToken === '' ? '' : decode(pageToken);
-  const rest = [...all].filter((name) => name > after).toSorted();
-  const size = pageSize === 0 ? DEFAULT_PAGE : Math.min(pageSize, LARGEST_PAGE);
+  const after = pageToken === '' ? '' : decodePageToken(pageToken);
+  const rest = [...allNames].filter((name) => name > after).toSorted();
+  const size = pageSize === 0 ? DEFAULT_PAGE_SIZE : Math.min(pageSize, MAX_PAGE_SIZE);
   const names = rest.slice(0, size);
   const last = names.at(-1);
   return {
@@ -22,7 +22,7 @@ export function page(all: Iterable<string>, { pageSize, pageToken }: Paging): Pa
   };
 }
 
-function decode(token: string): string {
+function decodePageToken(token: string): string {
   const name = Buffer.from(token, 'base64url').toString();
   if (!name.startsWith('projects/') || Buffer.from(name).toString('base64url') !== token) {
     throw invalidArgument(`page_token is not one that this server returned: ${token}`);

@@ -3,7 +3,7 @@ import { test, type TestContext } from 'node:test';
 import type { Clock } from '../clock.ts';
 import { manualClock, type ManualClock } from '../manual-clock.ts';
 import { movableClock, type MovableClock } from '../movable-clock.ts';
-import { quiet } from '../quiet.ts';
+import { waitUntilIdle } from '../quiet.ts';
 import { subscriptionName, testServer, topicName, until, type TestServer } from './test-server.ts';
 import type { ReceivedMessage } from './wire.ts';
 
@@ -20,7 +20,7 @@ type Fixture = TestServer & Readonly<{ clock: MovableClock; real: ManualClock; r
  */
 async function fixture(t: TestContext, streams = true): Promise<Fixture> {
   const real = manualClock();
-  const clock = movableClock(() => quiet(() => running.server.inFlight()), real);
+  const clock = movableClock(() => waitUntilIdle(() => running.server.inFlight()), real);
   const running: TestServer = await testServer(t, clock as Clock);
   await running.create('dead', 'dead-sub');
   await running.create('orders', SUB, {

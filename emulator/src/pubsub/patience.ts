@@ -15,26 +15,26 @@ import type { Cancel, Clock, Move } from '../clock.ts';
 import type { Entry } from './backlog.ts';
 import type { Consumer, Lease } from './lease.ts';
 
-export type Patience = Readonly<{
+export type LeaseGrace = Readonly<{
   /** Returns the timing fields for a new lease. */
   given(): Pick<Lease, 'since' | 'givenIn'>;
-  extended(held: Lease): void;
+  extended(lease: Lease): void;
   /** The client has acknowledged or nacked the message. */
-  answered(held: Lease): void;
+  answered(lease: Lease): void;
   /** Called when the lease ends, for any reason. */
-  over(held: Lease): void;
+  over(lease: Lease): void;
   /** Handles a lease that has reached its deadline. Extends or expires the lease, either now or after a wait. */
-  due(held: Lease): void;
+  due(lease: Lease): void;
   /** Returns the number of leases that are in their grace period. */
   waiting(): number;
   close(): void;
 }>;
 
-export type PatiencePorts = Readonly<{
-  isHeld(held: Lease): boolean;
+export type LeaseGracePorts = Readonly<{
+  isHeld(lease: Lease): boolean;
   /** Restarts the lease's full ack deadline. */
-  extend(held: Lease): void;
-  expire(held: Lease, counts: boolean): void;
+  extend(lease: Lease): void;
+  expire(lease: Lease, countsAsAttempt: boolean): void;
   /** Called after a lease expires at the end of its grace period. */
   afterWait(): void;
 }>;
@@ -43,88 +43,88 @@ export type PatiencePorts = Readonly<{
  * The grace period in real milliseconds. It starts at the delivery, the last extension or the client's last response to
  * another message, whichever is latest. It far exceeds the clients' 100 ms ack batching, to allow for busy machines.
  */
-const ANSWER_MS = 2_000;
+const GRACE_MS = 2_000;
 /**
  * The grace period for a message that a unary pull received before the move. It is short because such a client sends
  * acks immediately and is often itself waiting for the move. Redelivery tests should not take seconds.
  */
-const ANSWER_TO_PULL_MS = 150;
+const UNARY_PULL_GRACE_MS = 150;
 /** The maximum grace period, even if the client keeps responding to other messages. */
-const LONGEST_WAIT_MS = 10_000;
+const MAX_GRACE_MS = 10_000;
 /** The tolerance for comparing two floating-point durations. */
 const ROUNDING_MS = 1;
 
-export function createPatience(clock: Clock, ports: PatiencePorts): Patience {
+export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGrace {
   const { moves } = clock;
-  const real = moves?.real ?? clock;
-  const waits = new Map<Lease, Cancel>();
-  const lastAnswer = new WeakMap<Consumer, number>();
+  const realClock = moves?.real ?? clock;
+  const graceTimers = new Map<Lease, Cancel>();
+  const lastResponseMs = new WeakMap<Consumer, number>();
   /** The move in which a wait for this client timed out. Its other leases get no grace period during that move. */
-  const silentIn = new WeakMap<Consumer, Move>();
-  const endedIn = new WeakMap<Entry, Move>();
+  const timedOutInMove = new WeakMap<Consumer, Move>();
+  const expiredInMove = new WeakMap<Entry, Move>();
 
-  const now = (): Lease['since'] => ({ clockMs: clock.now(), realMs: real.now() });
-  const stopWaiting = (held: Lease): void => {
-    waits.get(held)?.();
-    waits.delete(held);
+  const now = (): Lease['since'] => ({ clockMs: clock.now(), realMs: realClock.now() });
+  const stopWaiting = (lease: Lease): void => {
+    graceTimers.get(lease)?.();
+    graceTimers.delete(lease);
   };
   /** Whether more clock time than real time has passed since the lease was granted or extended. */
-  const isHurried = ({ since }: Lease): boolean =>
-    clock.now() - since.clockMs > real.now() - since.realMs + ROUNDING_MS;
+  const wasShortenedByMove = ({ since }: Lease): boolean =>
+    clock.now() - since.clockMs > realClock.now() - since.realMs + ROUNDING_MS;
 
-  function wait(held: Lease, startMs: number): void {
-    const { consumer, since } = held;
-    const heard = Math.max(since.realMs, lastAnswer.get(consumer) ?? 0);
-    const leftMs = Math.min(heard + answerMs(held), startMs + LONGEST_WAIT_MS) - real.now();
+  function wait(lease: Lease, startMs: number): void {
+    const { consumer, since } = lease;
+    const lastActivityMs = Math.max(since.realMs, lastResponseMs.get(consumer) ?? 0);
+    const remainingMs = Math.min(lastActivityMs + graceMsOf(lease), startMs + MAX_GRACE_MS) - realClock.now();
     const move = moves?.current();
-    const isSilent = move !== undefined && silentIn.get(consumer) === move;
-    if (leftMs > 0 && !isSilent) {
-      const again = (): void => {
-        wait(held, startMs);
-        if (!waits.has(held)) ports.afterWait();
+    const hasTimedOut = move !== undefined && timedOutInMove.get(consumer) === move;
+    if (remainingMs > 0 && !hasTimedOut) {
+      const recheck = (): void => {
+        wait(lease, startMs);
+        if (!graceTimers.has(lease)) ports.afterWait();
       };
-      waits.set(held, real.after(leftMs, again));
+      graceTimers.set(lease, realClock.after(remainingMs, recheck));
       return;
     }
-    const waited = waits.delete(held);
+    const waited = graceTimers.delete(lease);
     if (move !== undefined) {
-      endedIn.set(held.entry, move);
-      if (waited) silentIn.set(consumer, move);
+      expiredInMove.set(lease.entry, move);
+      if (waited) timedOutInMove.set(consumer, move);
     }
-    ports.expire(held, isTakenBefore(held));
+    ports.expire(lease, wasPulledBeforeMove(lease));
   }
 
   return {
     given: () => ({ since: now(), givenIn: moves?.current() }),
-    extended(held) {
-      stopWaiting(held);
-      held.since = now();
+    extended(lease) {
+      stopWaiting(lease);
+      lease.since = now();
     },
     answered({ consumer }) {
-      lastAnswer.set(consumer, real.now());
-      silentIn.delete(consumer);
+      lastResponseMs.set(consumer, realClock.now());
+      timedOutInMove.delete(consumer);
     },
     over: stopWaiting,
-    due(held) {
-      if (held.consumer.kind === 'push' || !isHurried(held)) return ports.expire(held, true);
+    due(lease) {
+      if (lease.consumer.kind === 'push' || !wasShortenedByMove(lease)) return ports.expire(lease, true);
       const move = moves?.current();
-      if (move === undefined || endedIn.get(held.entry) !== move) return wait(held, real.now());
+      if (move === undefined || expiredInMove.get(lease.entry) !== move) return wait(lease, realClock.now());
       move.atEnd(() => {
-        if (!ports.isHeld(held)) return;
-        held.since = now();
-        ports.extend(held);
+        if (!ports.isHeld(lease)) return;
+        lease.since = now();
+        ports.extend(lease);
       });
     },
-    waiting: () => waits.size,
+    waiting: () => graceTimers.size,
     close() {
-      for (const cancel of waits.values()) cancel();
-      waits.clear();
+      for (const cancel of graceTimers.values()) cancel();
+      graceTimers.clear();
     },
   };
 }
 
 /** Whether a unary pull received the message before the move. */
-const isTakenBefore = ({ consumer, givenIn }: Lease): boolean =>
+const wasPulledBeforeMove = ({ consumer, givenIn }: Lease): boolean =>
   consumer.kind === 'pull' && givenIn === undefined;
 
-const answerMs = (held: Lease): number => (isTakenBefore(held) ? ANSWER_TO_PULL_MS : ANSWER_MS);
+const graceMsOf = (lease: Lease): number => (wasPulledBeforeMove(lease) ? UNARY_PULL_GRACE_MS : GRACE_MS);

@@ -1,47 +1,55 @@
 /** The permissions that Pub/Sub's methods need: https://cloud.google.com/pubsub/docs/access-control#required_permissions */
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
-import { checkCalls, need, type Check, type Needs } from '../iam/guard.ts';
+import {
+  createPermissionCheck,
+  requirePermission,
+  type PermissionCheck,
+  type MethodRequirements,
+} from '../iam/guard.ts';
 import type { IamPorts } from '../iam/methods.ts';
 import type { Registry } from './registry.ts';
 
-const SUBSCRIPTION = 'subscription';
-const CONSUME = [need('pubsub.subscriptions.consume', SUBSCRIPTION)];
-const DETACH = 'pubsub.topics.detachSubscription';
-const ATTACH = 'pubsub.schemas.attach';
+const SUBSCRIPTION_FIELD = 'subscription';
+const CONSUME = [requirePermission('pubsub.subscriptions.consume', SUBSCRIPTION_FIELD)];
+const DETACH_PERMISSION = 'pubsub.topics.detachSubscription';
+const ATTACH_SCHEMA_PERMISSION = 'pubsub.schemas.attach';
 
-const NEEDS: Needs = {
-  CreateTopic: [need(ATTACH, 'schemaSettings.schema')],
-  UpdateTopic: [need('pubsub.topics.update', 'topic.name'), need(ATTACH, 'topic.schemaSettings.schema')],
-  Publish: [need('pubsub.topics.publish', 'topic')],
-  GetTopic: [need('pubsub.topics.get', 'topic')],
-  ListTopicSubscriptions: [need('pubsub.topics.get', 'topic')],
-  ListTopicSnapshots: [need('pubsub.topics.get', 'topic')],
-  DeleteTopic: [need('pubsub.topics.delete', 'topic')],
-  CreateSubscription: [need('pubsub.topics.attachSubscription', 'topic')],
-  GetSubscription: [need('pubsub.subscriptions.get', SUBSCRIPTION)],
-  UpdateSubscription: [need('pubsub.subscriptions.update', 'subscription.name')],
-  DeleteSubscription: [need('pubsub.subscriptions.delete', SUBSCRIPTION)],
+const REQUIRED_PERMISSIONS: MethodRequirements = {
+  CreateTopic: [requirePermission(ATTACH_SCHEMA_PERMISSION, 'schemaSettings.schema')],
+  UpdateTopic: [
+    requirePermission('pubsub.topics.update', 'topic.name'),
+    requirePermission(ATTACH_SCHEMA_PERMISSION, 'topic.schemaSettings.schema'),
+  ],
+  Publish: [requirePermission('pubsub.topics.publish', 'topic')],
+  GetTopic: [requirePermission('pubsub.topics.get', 'topic')],
+  ListTopicSubscriptions: [requirePermission('pubsub.topics.get', 'topic')],
+  ListTopicSnapshots: [requirePermission('pubsub.topics.get', 'topic')],
+  DeleteTopic: [requirePermission('pubsub.topics.delete', 'topic')],
+  CreateSubscription: [requirePermission('pubsub.topics.attachSubscription', 'topic')],
+  GetSubscription: [requirePermission('pubsub.subscriptions.get', SUBSCRIPTION_FIELD)],
+  UpdateSubscription: [requirePermission('pubsub.subscriptions.update', 'subscription.name')],
+  DeleteSubscription: [requirePermission('pubsub.subscriptions.delete', SUBSCRIPTION_FIELD)],
   // This permission is checked on the topic, not the subscription:
   // https://cloud.google.com/pubsub/docs/detach-subscriptions
-  DetachSubscription: [need(DETACH, SUBSCRIPTION)],
-  ModifyPushConfig: [need('pubsub.subscriptions.update', SUBSCRIPTION)],
+  DetachSubscription: [requirePermission(DETACH_PERMISSION, SUBSCRIPTION_FIELD)],
+  ModifyPushConfig: [requirePermission('pubsub.subscriptions.update', SUBSCRIPTION_FIELD)],
   ModifyAckDeadline: CONSUME,
   Acknowledge: CONSUME,
   Pull: CONSUME,
   StreamingPull: CONSUME,
   CreateSnapshot: CONSUME,
-  Seek: [...CONSUME, need('pubsub.snapshots.seek', 'snapshot')],
-  GetSnapshot: [need('pubsub.snapshots.get', 'snapshot')],
-  UpdateSnapshot: [need('pubsub.snapshots.update', 'snapshot.name')],
-  DeleteSnapshot: [need('pubsub.snapshots.delete', 'snapshot')],
-  GetSchema: [need('pubsub.schemas.get', 'name')],
-  ListSchemaRevisions: [need('pubsub.schemas.listRevisions', 'name')],
-  CommitSchema: [need('pubsub.schemas.commit', 'name')],
-  RollbackSchema: [need('pubsub.schemas.rollback', 'name')],
-  DeleteSchemaRevision: [need('pubsub.schemas.delete', 'name')],
-  DeleteSchema: [need('pubsub.schemas.delete', 'name')],
-  ValidateMessage: [need('pubsub.schemas.get', 'name')],
+  Seek: [...CONSUME, requirePermission('pubsub.snapshots.seek', 'snapshot')],
+  GetSnapshot: [requirePermission('pubsub.snapshots.get', 'snapshot')],
+  UpdateSnapshot: [requirePermission('pubsub.snapshots.update', 'snapshot.name')],
+  DeleteSnapshot: [requirePermission('pubsub.snapshots.delete', 'snapshot')],
+  GetSchema: [requirePermission('pubsub.schemas.get', 'name')],
+  ListSchemaRevisions: [requirePermission('pubsub.schemas.listRevisions', 'name')],
+  CommitSchema: [requirePermission('pubsub.schemas.commit', 'name')],
+  RollbackSchema: [requirePermission('pubsub.schemas.rollback', 'name')],
+  DeleteSchemaRevision: [requirePermission('pubsub.schemas.delete', 'name')],
+  DeleteSchema: [requirePermission('pubsub.schemas.delete', 'name')],
+  ValidateMessage: [requirePermission('pubsub.schemas.get', 'name')],
 };
 
 /**
@@ -49,7 +57,7 @@ const NEEDS: Needs = {
  * subscription's topic.
  */
 function policyOwner(registry: Pick<Registry, 'find'>, name: string, permission: string): string {
-  if (permission === DETACH) return registry.find(name)?.config().topic ?? '';
+  if (permission === DETACH_PERMISSION) return registry.find(name)?.config().topic ?? '';
   return name.split('@')[0] ?? '';
 }
 
@@ -57,10 +65,10 @@ function policyOwner(registry: Pick<Registry, 'find'>, name: string, permission:
 const notAuthorized = (): StatusError =>
   new StatusError(status.PERMISSION_DENIED, 'User not authorized to perform this action.');
 
-export const pubsubCheck = (registry: Pick<Registry, 'find'>, iam: IamPorts): Check =>
-  checkCalls({
+export const pubsubPermissionCheck = (registry: Pick<Registry, 'find'>, iam: IamPorts): PermissionCheck =>
+  createPermissionCheck({
     ...iam,
-    needs: NEEDS,
+    needs: REQUIRED_PERMISSIONS,
     owner: (name, permission) => policyOwner(registry, name, permission),
     refusal: notAuthorized,
   });

@@ -15,9 +15,9 @@ const MAX_KEY_BYTES = 256;
 const MAX_VALUE_BYTES = 1024;
 const MAX_ORDERING_KEY_BYTES = 1024;
 /** Google's clients set this attribute if tracing is enabled. All other keys that start with "goog" are reserved. */
-const SET_BY_CLIENTS = 'googclient_traceparent';
+const CLIENT_TRACE_ATTRIBUTE = 'googclient_traceparent';
 
-const REFER = 'Refer to https://cloud.google.com/pubsub/quotas for more information.';
+const QUOTAS_HINT = 'Refer to https://cloud.google.com/pubsub/quotas for more information.';
 
 /** Returns the size of the data and attributes, which is the size used by flow control and the request limit. */
 export function messageBytes(message: PubsubMessage): number {
@@ -31,7 +31,7 @@ export function messageBytes(message: PubsubMessage): number {
 /** Throws INVALID_ARGUMENT with a message that names the oversized, empty or reserved field. */
 export function assertPublishable(messages: readonly PubsubMessage[]): void {
   if (messages.length === 0) throw invalidArgument('The publish request holds no messages.');
-  if (messages.length > MAX_MESSAGES) throw tooLarge('message_count', messages.length, MAX_MESSAGES);
+  if (messages.length > MAX_MESSAGES) throw tooLargeError('message_count', messages.length, MAX_MESSAGES);
   const [{ orderingKey } = { orderingKey: '' }] = messages;
   let bytes = 0;
   for (const message of messages) {
@@ -43,7 +43,7 @@ export function assertPublishable(messages: readonly PubsubMessage[]): void {
     }
     bytes += messageBytes(message);
   }
-  if (bytes > MAX_REQUEST_BYTES) throw tooLarge('request_size', bytes, MAX_REQUEST_BYTES);
+  if (bytes > MAX_REQUEST_BYTES) throw tooLargeError('request_size', bytes, MAX_REQUEST_BYTES);
 }
 
 function assertMessage({ data, attributes, orderingKey }: PubsubMessage): void {
@@ -53,12 +53,12 @@ function assertMessage({ data, attributes, orderingKey }: PubsubMessage): void {
       'One or more messages in the publish request is empty. Each message must contain either non-empty data, or at least one attribute.',
     );
   }
-  if (entries.length > MAX_ATTRIBUTES) throw tooLarge('attribute_count', entries.length, MAX_ATTRIBUTES);
+  if (entries.length > MAX_ATTRIBUTES) throw tooLargeError('attribute_count', entries.length, MAX_ATTRIBUTES);
   for (const [key, value] of entries) {
     if (key === '') throw invalidArgument('An attribute key in the request is empty.');
-    assertBytes(`The key of the attribute "${shown(key)}" in the request`, key, MAX_KEY_BYTES);
-    assertBytes(`The value of the attribute "${shown(key)}" in the request`, value, MAX_VALUE_BYTES);
-    if (key.toLowerCase().startsWith('goog') && key !== SET_BY_CLIENTS) {
+    assertBytes(`The key of the attribute "${truncateKey(key)}" in the request`, key, MAX_KEY_BYTES);
+    assertBytes(`The value of the attribute "${truncateKey(key)}" in the request`, value, MAX_VALUE_BYTES);
+    if (key.toLowerCase().startsWith('goog') && key !== CLIENT_TRACE_ATTRIBUTE) {
       throw invalidArgument(
         `The attribute key "${key}" in the request is reserved: keys must not begin with "goog".`,
       );
@@ -67,18 +67,18 @@ function assertMessage({ data, attributes, orderingKey }: PubsubMessage): void {
   assertBytes('The ordering key in the request', orderingKey, MAX_ORDERING_KEY_BYTES);
 }
 
-function assertBytes(what: string, text: string, limit: number): void {
+function assertBytes(subject: string, text: string, limit: number): void {
   const size = Buffer.byteLength(text);
   if (size > limit) {
     throw invalidArgument(
-      `${what} is too long. The size is ${size} bytes, but the maximum allowed is ${limit}. ${REFER}`,
+      `${subject} is too long. The size is ${size} bytes, but the maximum allowed is ${limit}. ${QUOTAS_HINT}`,
     );
   }
 }
 
-const shown = (key: string): string => (key.length > 64 ? `${key.slice(0, 64)}…` : key);
+const truncateKey = (key: string): string => (key.length > 64 ? `${key.slice(0, 64)}…` : key);
 
-const tooLarge = (what: string, value: number, limit: number): Error =>
+const tooLargeError = (subject: string, value: number, limit: number): Error =>
   invalidArgument(
-    `The value for ${what} is too large. You passed ${value} in the request, but the maximum value is ${limit}. ${REFER}`,
+    `The value for ${subject} is too large. You passed ${value} in the request, but the maximum value is ${limit}. ${QUOTAS_HINT}`,
   );

@@ -5,9 +5,9 @@
  */
 import type { Clock } from '../clock.ts';
 import { invalidArgument } from '../edge/status.ts';
-import { received, type Consumer } from './lease.ts';
+import { toReceivedMessage, type Consumer } from './lease.ts';
 import type { Registry } from './registry.ts';
-import { isDetached, leaveCall, notPullable } from './subscription-state.ts';
+import { detachedError, removeCall, notPullableError } from './subscription-state.ts';
 import type { ReceivedMessage, Subscription } from './wire.ts';
 
 export type PullRequest = Readonly<{ subscription: string; returnImmediately: boolean; maxMessages: number }>;
@@ -15,7 +15,7 @@ export type PullResponse = Readonly<{ receivedMessages: readonly ReceivedMessage
 export type PullCall = Readonly<{
   request: PullRequest;
   cancelled(): boolean;
-  onCancelled(act: () => void): void;
+  onCancelled(callback: () => void): void;
 }>;
 
 /**
@@ -38,17 +38,17 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
   assertPullable(state.config());
   if (maxMessages <= 0) throw invalidArgument(`max_messages must be positive: ${maxMessages}`);
   return new Promise((resolve, reject) => {
-    let over = false;
+    let isFinished = false;
     const finish = (): void => {
-      over = true;
+      isFinished = true;
       stopWaiting();
-      leaveCall(state, consumer);
+      removeCall(state, consumer);
     };
     const consumer: Consumer = {
       kind: 'pull',
       ackDeadlineSeconds: () => state.config().ackDeadlineSeconds,
       room: () =>
-        over
+        isFinished
           ? undefined
           : {
               messages: Math.min(maxMessages, MAX_MESSAGES),
@@ -60,7 +60,7 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
       deliver(leases) {
         finish();
         if (call.cancelled()) state.delivery.takeBack(leases);
-        resolve({ receivedMessages: leases.map(received) });
+        resolve({ receivedMessages: leases.map(toReceivedMessage) });
       },
       released() {},
     };
@@ -74,11 +74,11 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
       reject(error);
     });
     call.onCancelled(() => {
-      if (!over) finish();
+      if (!isFinished) finish();
       resolve({ receivedMessages: [] });
     });
     state.delivery.join(consumer);
-    if (returnImmediately && !over) {
+    if (returnImmediately && !isFinished) {
       finish();
       resolve({ receivedMessages: [] });
     }
@@ -88,10 +88,10 @@ export function pull(registry: Registry, clock: Clock, call: PullCall): Promise<
 /** Throws FAILED_PRECONDITION for a push subscription or a detached subscription. */
 export function assertPullable(config: Subscription): void {
   assertAttached(config);
-  if (config.pushConfig !== null) throw notPullable();
+  if (config.pushConfig !== null) throw notPullableError();
 }
 
 /** Throws FAILED_PRECONDITION for a detached subscription. */
 export function assertAttached({ detached }: Subscription): void {
-  if (detached) throw isDetached();
+  if (detached) throw detachedError();
 }

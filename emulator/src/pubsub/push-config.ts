@@ -1,27 +1,31 @@
 /** Validates and normalizes a push subscription's endpoint and message format. */
 import { urlToHttpOptions } from 'node:url';
 import { invalidArgument, unimplemented } from '../edge/status.ts';
-import { refuseSet } from './refuse.ts';
+import { rejectUnsupportedFields } from './refuse.ts';
 import type { PushConfig } from './wire.ts';
 
 /** The attribute that selects the envelope version. Both supported versions use the same format. */
-const VERSION = 'x-goog-version';
+const VERSION_ATTRIBUTE = 'x-goog-version';
 
 /**
  * Validates a push config. Returns null for a pull subscription, which includes an empty endpoint. The result always
  * has an envelope version, with `version` as the default.
  *
  * Throws INVALID_ARGUMENT if the endpoint is not an HTTP(S) URL or `oidc_token` has no service account. Throws
- * UNIMPLEMENTED for an `oidc_token` if `signs` is false, and for any attribute other than a supported envelope version.
+ * UNIMPLEMENTED for an `oidc_token` if `canSignTokens` is false, and for any attribute other than a supported envelope version.
  */
-export function pushConfig(request: PushConfig | null, signs: boolean, version = 'v1'): PushConfig | null {
+export function parsePushConfig(
+  request: PushConfig | null,
+  canSignTokens: boolean,
+  version = 'v1',
+): PushConfig | null {
   if (request === null) return null;
-  if (!signs) refuseSet('push_config', request, ['oidcToken']);
+  if (!canSignTokens) rejectUnsupportedFields('push_config', request, ['oidcToken']);
   if (request.oidcToken?.serviceAccountEmail === '') {
     throw invalidArgument('push_config.oidc_token.service_account_email must be set.');
   }
   for (const [key, value] of Object.entries(request.attributes)) {
-    if (key !== VERSION || (value !== 'v1' && value !== 'v1beta2')) {
+    if (key !== VERSION_ATTRIBUTE || (value !== 'v1' && value !== 'v1beta2')) {
       throw unimplemented(`push_config.attributes ${key}=${value} is not implemented by this server`);
     }
   }
@@ -32,7 +36,7 @@ export function pushConfig(request: PushConfig | null, signs: boolean, version =
     );
   }
   const { pushEndpoint, noWrapper } = request;
-  const attributes = { [VERSION]: version, ...request.attributes };
+  const attributes = { [VERSION_ATTRIBUTE]: version, ...request.attributes };
   const target = { pushEndpoint, attributes, oidcToken: request.oidcToken ?? null };
   return noWrapper
     ? { ...target, noWrapper: { writeMetadata: noWrapper.writeMetadata } }
@@ -40,7 +44,8 @@ export function pushConfig(request: PushConfig | null, signs: boolean, version =
 }
 
 /** Returns the subscription's configured envelope version. */
-export const envelopeVersion = (config: PushConfig | null): string | undefined => config?.attributes[VERSION];
+export const envelopeVersion = (config: PushConfig | null): string | undefined =>
+  config?.attributes[VERSION_ATTRIBUTE];
 
 /**
  * Uses `urlToHttpOptions` because Node decodes the user name and password on each request, and throws if they contain

@@ -14,7 +14,7 @@ export type PushRequest = Readonly<{
 }>;
 
 /** Framing and hop-by-hop headers. A message attribute must not be able to set them. */
-const FRAMING = new Set([
+const RESERVED_HEADERS = new Set([
   'connection',
   'content-length',
   'expect',
@@ -34,11 +34,11 @@ export function pushRequest(lease: Lease, config: PushConfig, subscription: stri
   const { entry, deliveryAttempt } = lease;
   const publishTime = new Date(entry.publishTimeMs).toISOString();
   return config.noWrapper
-    ? unwrapped(entry.message, publishTime, subscription, config.noWrapper.writeMetadata)
-    : wrapped(entry.message, publishTime, subscription, deliveryAttempt);
+    ? toUnwrappedRequest(entry.message, publishTime, subscription, config.noWrapper.writeMetadata)
+    : toWrappedRequest(entry.message, publishTime, subscription, deliveryAttempt);
 }
 
-function wrapped(
+function toWrappedRequest(
   { data, attributes, messageId, orderingKey }: PubsubMessage,
   publishTime: string,
   subscription: string,
@@ -57,47 +57,50 @@ function wrapped(
   const body = Buffer.from(
     JSON.stringify({ ...(deliveryAttempt > 0 && { deliveryAttempt }), message, subscription }),
   );
-  return { body, headers: framed(body, { 'content-type': 'application/json' }), left: [] };
+  return { body, headers: withStandardHeaders(body, { 'content-type': 'application/json' }), left: [] };
 }
 
-function unwrapped(
+function toUnwrappedRequest(
   { data, attributes, messageId, orderingKey }: PubsubMessage,
   publishTime: string,
   subscription: string,
   writeMetadata: boolean,
 ): PushRequest {
   const headers = new Map<string, string>();
-  const left: string[] = [];
-  /** Adds a header, or records why it was omitted. `what` describes the value in that log message. */
-  const add = (what: string, name: string, value: string): void => {
-    const why = noHeader(name, value) ?? (headers.has(name.toLowerCase()) ? ANOTHER_CASE : undefined);
-    if (why === undefined) headers.set(name.toLowerCase(), utf8Bytes(value));
-    else left.push(`${what} is not among its headers: ${why}`);
+  const omissions: string[] = [];
+  /** Adds a header, or records why it was omitted. `description` describes the value in that log message. */
+  const addHeader = (description: string, name: string, value: string): void => {
+    const problem =
+      findHeaderProblem(name, value) ?? (headers.has(name.toLowerCase()) ? CASE_CONFLICT_REASON : undefined);
+    if (problem === undefined) headers.set(name.toLowerCase(), utf8Bytes(value));
+    else omissions.push(`${description} is not among its headers: ${problem}`);
   };
   if (writeMetadata) {
     for (const [name, value] of Object.entries(attributes)) {
-      const what = `the attribute ${JSON.stringify(name)}`;
-      if (METADATA.test(name)) left.push(`${what} is not among its headers: Pub/Sub’s own has that name`);
-      else add(what, name, value);
+      const description = `the attribute ${JSON.stringify(name)}`;
+      if (METADATA_HEADER.test(name))
+        omissions.push(`${description} is not among its headers: Pub/Sub’s own has that name`);
+      else addHeader(description, name, value);
     }
     headers.set('x-goog-pubsub-message-id', messageId);
     headers.set('x-goog-pubsub-publish-time', publishTime);
     headers.set('x-goog-pubsub-subscription-name', subscription);
-    if (orderingKey !== '') add('the ordering key', 'x-goog-pubsub-ordering-key', orderingKey);
+    if (orderingKey !== '') addHeader('the ordering key', 'x-goog-pubsub-ordering-key', orderingKey);
   }
   // Body parsers skip a body without a content type, so add a default unless an attribute sets the type.
   if (!headers.has('content-type')) headers.set('content-type', 'application/octet-stream');
-  return { body: data, headers: framed(data, Object.fromEntries(headers)), left };
+  return { body: data, headers: withStandardHeaders(data, Object.fromEntries(headers)), left: omissions };
 }
 
-const framed = (body: Buffer, headers: Record<string, string>): Record<string, string> => ({
+const withStandardHeaders = (body: Buffer, headers: Record<string, string>): Record<string, string> => ({
   ...headers,
   'content-length': String(body.length),
   'user-agent': headers['user-agent'] ?? 'CloudPubSub-Google',
 });
 
-const METADATA = /^x-goog-pubsub-(?:message-id|publish-time|subscription-name|ordering-key)$/i;
-const ANOTHER_CASE = 'another attribute has the name in another case, which headers do not distinguish';
+const METADATA_HEADER = /^x-goog-pubsub-(?:message-id|publish-time|subscription-name|ordering-key)$/i;
+const CASE_CONFLICT_REASON =
+  'another attribute has the name in another case, which headers do not distinguish';
 
 /** Node writes each header character as one byte, so pass it the UTF-8 bytes as a Latin-1 string. */
 const utf8Bytes = (value: string): string => Buffer.from(value, 'utf8').toString('latin1');
@@ -106,8 +109,8 @@ const utf8Bytes = (value: string): string => Buffer.from(value, 'utf8').toString
  * Returns the reason why the name and value cannot be sent unchanged as a header (RFC 9110, section 5), or undefined if
  * they can.
  */
-function noHeader(name: string, value: string): string | undefined {
-  if (FRAMING.has(name.toLowerCase())) return 'a header of that name belongs to the connection';
+function findHeaderProblem(name: string, value: string): string | undefined {
+  if (RESERVED_HEADERS.has(name.toLowerCase())) return 'a header of that name belongs to the connection';
   try {
     validateHeaderName(name);
   } catch {

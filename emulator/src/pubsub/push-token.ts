@@ -7,7 +7,7 @@ import type { Clock } from '../clock.ts';
 import type { Identity } from '../identity.ts';
 import type { PushConfig } from './wire.ts';
 
-const REUSED_MS = 30 * 60 * 1000;
+const TOKEN_REUSE_MS = 30 * 60 * 1000;
 
 /**
  * Returns a function that gives the authorization header for a push. It gives no header if the configuration has no
@@ -21,12 +21,12 @@ export function pushToken(
   if (!oidcToken || identity === undefined) return () => ({});
   const email = oidcToken.serviceAccountEmail;
   const audience = oidcToken.audience === '' ? pushEndpoint : oidcToken.audience;
-  let made: Readonly<{ authorization: string; at: number }> | undefined;
+  let cachedToken: Readonly<{ authorization: string; at: number }> | undefined;
   return () => {
     const now = clock.now();
-    if (made === undefined || now < made.at || now - made.at >= REUSED_MS) {
-      made = { authorization: `Bearer ${identity.token({ audience, email })}`, at: now };
+    if (cachedToken === undefined || now < cachedToken.at || now - cachedToken.at >= TOKEN_REUSE_MS) {
+      cachedToken = { authorization: `Bearer ${identity.token({ audience, email })}`, at: now };
     }
-    return { authorization: made.authorization };
+    return { authorization: cachedToken.authorization };
   };
 }

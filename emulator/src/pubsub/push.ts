@@ -10,9 +10,9 @@ import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { Cancel, Clock } from '../clock.ts';
 import type { Faults } from '../faults/faults.ts';
-import { type Abort, outgoing } from '../faults/outgoing.ts';
+import { type Abort, createOutgoingFaults } from '../faults/outgoing.ts';
 import type { Identity } from '../identity.ts';
-import { remoteTarget } from '../loopback.ts';
+import { checkRemoteTarget } from '../loopback.ts';
 import { sendingAgents } from '../sending-agents.ts';
 import type { Delivery } from './delivery.ts';
 import type { Consumer, Lease } from './lease.ts';
@@ -31,13 +31,13 @@ export type Push = Readonly<{
 }>;
 
 /** https://cloud.google.com/pubsub/docs/push#receive_push */
-const SUCCESS = new Set([102, 200, 201, 202, 204]);
+const SUCCESS_STATUSES = new Set([102, 200, 201, 202, 204]);
 const MAX_IN_FLIGHT = 256;
 /**
  * The number of consecutive failures after which an endpoint counts as down, and the retry interval while it is down.
  */
-const DOWN_AFTER = 20;
-const DOWN_GAP_MS = 100;
+const FAILURES_UNTIL_DOWN = 20;
+const DOWN_RETRY_INTERVAL_MS = 100;
 
 export type PushPorts = Readonly<{
   clock: Clock;
@@ -55,66 +55,67 @@ export type PushPorts = Readonly<{
 
 export function startPush(ports: PushPorts, subscription: () => Subscription, config: PushConfig): Push {
   const { clock, delivery, pushed, log, identity, faults, remoteTargets } = ports;
-  const token = pushToken(clock, config, identity);
+  const authHeaders = pushToken(clock, config, identity);
   const url = new URL(config.pushEndpoint);
-  const refused = remoteTargets ? undefined : remoteTarget(url);
+  const targetError = remoteTargets ? undefined : checkRemoteTarget(url);
   const agent = sendingAgents(remoteTargets)[url.protocol === 'https:' ? 'https:' : 'http:'];
   const inFlight = new Map<Lease, Abort>();
-  const requests = outgoing<Answer>({
+  const requests = createOutgoingFaults<PushResult>({
     faults,
     clock,
     service: 'pubsub',
     method: 'push',
-    answered: (status) => ({ success: SUCCESS.has(status), why: `status ${status}` }),
-    broken: (why) => ({ success: false, why }),
-    copyLimitMs: () => subscription().ackDeadlineSeconds * 1000,
+    answered: (status) => ({ success: SUCCESS_STATUSES.has(status), why: `status ${status}` }),
+    broken: (reason) => ({ success: false, why: reason }),
+    duplicateTimeoutMs: () => subscription().ackDeadlineSeconds * 1000,
   });
   const backoff = ports.pushBackoff ? createPushBackoff(clock, () => delivery.dispatch()) : undefined;
-  let window = MAX_IN_FLIGHT;
+  let concurrencyLimit = MAX_IN_FLIGHT;
   let failuresInARow = 0;
-  let pause: Cancel | undefined;
+  let cancelDownTimer: Cancel | undefined;
   let stopped = false;
 
-  const succeeded = (): void => {
+  const recordSuccess = (): void => {
     pushed();
     failuresInARow = 0;
-    window = Math.min(window + 8, MAX_IN_FLIGHT);
-    pause?.();
-    pause = undefined;
+    concurrencyLimit = Math.min(concurrencyLimit + 8, MAX_IN_FLIGHT);
+    cancelDownTimer?.();
+    cancelDownTimer = undefined;
   };
-  const failed = (lease: Lease, why: string): void => {
-    log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${why}`);
+  const recordFailure = (lease: Lease, reason: string): void => {
+    log(`push of ${lease.entry.message.messageId} to ${config.pushEndpoint} failed: ${reason}`);
     failuresInARow += 1;
     if (!stopped) backoff?.recordNack();
-    window = Math.max(1, Math.floor(window * 0.75));
-    if (failuresInARow < DOWN_AFTER || stopped) return;
-    pause ??= clock.after(DOWN_GAP_MS, () => {
-      pause = undefined;
+    concurrencyLimit = Math.max(1, Math.floor(concurrencyLimit * 0.75));
+    if (failuresInARow < FAILURES_UNTIL_DOWN || stopped) return;
+    cancelDownTimer ??= clock.after(DOWN_RETRY_INTERVAL_MS, () => {
+      cancelDownTimer = undefined;
       delivery.dispatch();
     });
   };
   const send = (lease: Lease): void => {
-    const settle = ({ success, why }: Answer): void => {
+    const settle = ({ success, why }: PushResult): void => {
       if (!inFlight.has(lease)) return;
       // Remove the request before settling the message, because settling delivers the next message.
       inFlight.delete(lease);
-      if (success) succeeded();
-      else failed(lease, why);
+      if (success) recordSuccess();
+      else recordFailure(lease, why);
       if (success) delivery.acknowledge([lease.ackId]);
       else delivery.modifyAckDeadlines(new Map([[lease.ackId, 0]]));
       closeWhenDone();
     };
     const { body, headers, left } = pushRequest(lease, config, subscription().name);
     const { message, failures } = lease.entry;
-    if (failures === 0) for (const what of left) log(`push of ${message.messageId}: ${what}`);
+    if (failures === 0) for (const omission of left) log(`push of ${message.messageId}: ${omission}`);
     // Add the token last, so that no message attribute can replace it.
-    const request = { body, headers: { ...headers, ...token() } };
-    const sent = requests.send(
+    const request = { body, headers: { ...headers, ...authHeaders() } };
+    const abortRequest = requests.send(
       subscription().name,
-      (done) => (refused === undefined ? post(url, agent, request, done) : unsent(refused, done)),
+      (done) =>
+        targetError === undefined ? post(url, agent, request, done) : failWithoutSending(targetError, done),
       settle,
     );
-    inFlight.set(lease, sent);
+    inFlight.set(lease, abortRequest);
   };
   const closeWhenDone = (): void => {
     if (stopped && inFlight.size === 0) agent.destroy();
@@ -124,9 +125,9 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     kind: 'push',
     ackDeadlineSeconds: () => subscription().ackDeadlineSeconds,
     room: () =>
-      pause === undefined && backoff?.isPaused() !== true && inFlight.size < window
+      cancelDownTimer === undefined && backoff?.isPaused() !== true && inFlight.size < concurrencyLimit
         ? {
-            messages: window - inFlight.size,
+            messages: concurrencyLimit - inFlight.size,
             bytes: Infinity,
             oversize: true,
             oneOfAKey: true,
@@ -139,15 +140,15 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
       if (abort === undefined) return;
       inFlight.delete(lease);
       abort();
-      if (end === 'failed') failed(lease, `no answer within ${subscription().ackDeadlineSeconds} s`);
+      if (end === 'failed') recordFailure(lease, `no answer within ${subscription().ackDeadlineSeconds} s`);
       closeWhenDone();
     },
   };
   const stop = (): void => {
     stopped = true;
     backoff?.cancel();
-    pause?.();
-    pause = undefined;
+    cancelDownTimer?.();
+    cancelDownTimer = undefined;
     delivery.leave(consumer);
     closeWhenDone();
   };
@@ -167,13 +168,13 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
   };
 }
 
-type Answer = Readonly<{ success: boolean; why: string }>;
+type PushResult = Readonly<{ success: boolean; why: string }>;
 
 /**
- * Reports a failure without sending a request. Like `post`, it calls `settle` asynchronously, as `outgoing` requires.
+ * Reports a failure without sending a request. Like `post`, it calls `settle` asynchronously, as `createOutgoingFaults` requires.
  */
-function unsent(why: string, settle: (answer: Answer) => void): Abort {
-  queueMicrotask(() => settle({ success: false, why }));
+function failWithoutSending(reason: string, settle: (result: PushResult) => void): Abort {
+  queueMicrotask(() => settle({ success: false, why: reason }));
   return () => undefined;
 }
 
@@ -182,17 +183,19 @@ function post(
   url: URL,
   agent: Agent,
   { body, headers }: Pick<PushRequest, 'body' | 'headers'>,
-  settle: (answer: Answer) => void,
+  settle: (result: PushResult) => void,
 ): Abort {
-  const start = url.protocol === 'https:' ? httpsRequest : httpRequest;
-  const request = start(url, { method: 'POST', agent, headers });
+  const sendRequest = url.protocol === 'https:' ? httpsRequest : httpRequest;
+  const request = sendRequest(url, { method: 'POST', agent, headers });
   // 102 Processing arrives as an informational response. The service counts it as an ack.
   request.on('information', ({ statusCode }) => {
-    if (SUCCESS.has(statusCode)) settle({ success: true, why: '' });
+    if (SUCCESS_STATUSES.has(statusCode)) settle({ success: true, why: '' });
   });
   request.on('response', (response) => {
     const { statusCode = 0 } = response;
-    response.on('end', () => settle({ success: SUCCESS.has(statusCode), why: `status ${statusCode}` }));
+    response.on('end', () =>
+      settle({ success: SUCCESS_STATUSES.has(statusCode), why: `status ${statusCode}` }),
+    );
     response.on('error', (error) => settle({ success: false, why: error.message }));
     response.on('close', () => settle({ success: false, why: 'the answer broke off' }));
     response.resume();

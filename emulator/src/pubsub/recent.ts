@@ -18,42 +18,44 @@ export type Ended = Readonly<{
 }>;
 
 /** Totals over a subscription's finished messages: the number of acks and the number of failed deliveries. */
-export type Totals = Readonly<{ acks: number; failures: number }>;
+export type DeliveryTotals = Readonly<{ acks: number; failures: number }>;
 
-export type Recent = Readonly<{
-  totals(subscription: string): Totals;
+export type RecentDeliveries = Readonly<{
+  totals(subscription: string): DeliveryTotals;
   add(ended: Ended, bytes: number): void;
   /** Returns the deliveries, newest first. */
   all(): readonly Ended[];
   clear(): void;
 }>;
 
-const MOST = 200;
-const MOST_BYTES = 4_000_000;
+const MAX_DELIVERIES = 200;
+const MAX_BYTES = 4_000_000;
 
-export function recent(): Recent {
-  let kept: { readonly ended: Ended; readonly bytes: number }[] = [];
-  let total = 0;
-  const counted = new Map<string, Totals>();
-  const totals = (subscription: string): Totals => counted.get(subscription) ?? { acks: 0, failures: 0 };
+export function recent(): RecentDeliveries {
+  let entries: { readonly ended: Ended; readonly bytes: number }[] = [];
+  let totalBytes = 0;
+  const totalsBySubscription = new Map<string, DeliveryTotals>();
+  const totals = (subscription: string): DeliveryTotals =>
+    totalsBySubscription.get(subscription) ?? { acks: 0, failures: 0 };
   return {
     totals,
     add(ended, bytes) {
       const { acks, failures } = totals(ended.subscription);
-      counted.set(ended.subscription, {
+      totalsBySubscription.set(ended.subscription, {
         acks: acks + Number(ended.how === 'acknowledged'),
         failures: failures + ended.failures,
       });
-      kept.push({ ended, bytes });
-      total += bytes;
+      entries.push({ ended, bytes });
+      totalBytes += bytes;
       // Always keep the newest delivery, even if it exceeds the size limit.
-      while (kept.length > MOST || (total > MOST_BYTES && kept.length > 1)) total -= kept.shift()?.bytes ?? 0;
+      while (entries.length > MAX_DELIVERIES || (totalBytes > MAX_BYTES && entries.length > 1))
+        totalBytes -= entries.shift()?.bytes ?? 0;
     },
-    all: () => kept.map(({ ended }) => ended).toReversed(),
+    all: () => entries.map(({ ended }) => ended).toReversed(),
     clear() {
-      counted.clear();
-      kept = [];
-      total = 0;
+      totalsBySubscription.clear();
+      entries = [];
+      totalBytes = 0;
     },
   };
 }

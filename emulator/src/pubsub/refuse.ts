@@ -4,7 +4,7 @@ import { invalidArgument, unimplemented } from '../edge/status.ts';
 import type { FieldMask } from './wire.ts';
 
 /** Throws UNIMPLEMENTED for the first of `fields` (in camel case) that the request sets. */
-export function refuseSet(resource: string, message: object, fields: readonly string[]): void {
+export function rejectUnsupportedFields(resource: string, message: object, fields: readonly string[]): void {
   for (const [field, value] of Object.entries(message)) {
     if (fields.includes(field) && isSet(value)) {
       throw unimplemented(`${resource}.${snakeCase(field)} is not implemented by this server`);
@@ -22,23 +22,23 @@ function isSet(value: unknown): boolean {
 
 /**
  * Returns the update mask's paths in camel case. Throws INVALID_ARGUMENT if the mask is empty, or has a nested path in
- * a field that is not listed in `open`.
+ * a field that is not listed in `nestableFields`.
  */
 export function maskedFields(
   mask: FieldMask | null,
-  request: string,
-  open: readonly string[] = [],
+  requestName: string,
+  nestableFields: readonly string[] = [],
 ): readonly string[] {
   if (mask === null || mask.paths.length === 0) {
     throw invalidArgument(
-      `The update_mask in the ${request} must be set, and must contain a non-empty paths list.`,
+      `The update_mask in the ${requestName} must be set, and must contain a non-empty paths list.`,
     );
   }
   return mask.paths.map((path) => {
     const field = camelCase(path);
     const [outer = '', ...inner] = field.split('.');
-    if (path === '*' || (inner.length > 0 && !open.includes(outer))) {
-      throw invalidArgument(`Invalid update_mask path ${path} in the ${request}: name a whole field.`);
+    if (path === '*' || (inner.length > 0 && !nestableFields.includes(outer))) {
+      throw invalidArgument(`Invalid update_mask path ${path} in the ${requestName}: name a whole field.`);
     }
     return field;
   });

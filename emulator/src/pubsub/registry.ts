@@ -7,17 +7,28 @@ import { randomBytes } from 'node:crypto';
 import { createPolicies, type Policies } from '../iam/policies.ts';
 import type { Collection } from '../iam/roles.ts';
 import type { Steps } from '../steps.ts';
-import { ackIds } from './ack-ids.ts';
-import type { Unacked } from './backlog.ts';
-import { dropHeld, holdSubscription, setPush, type Held, type HeldPorts } from './held-subscription.ts';
+import { createAckIdGenerator } from './ack-ids.ts';
+import type { UnackedMessage } from './backlog.ts';
+import {
+  closeSubscription,
+  createActiveSubscription,
+  setPush,
+  type ActiveSubscription,
+  type ActiveSubscriptionPorts,
+} from './held-subscription.ts';
 import { messageIds, type MessageIds } from './message-ids.ts';
-import { alreadyExists, DELETED_TOPIC, refuseMissing, resourceNotFound } from './names.ts';
-import { recent as recentDeliveries, type Recent } from './recent.ts';
+import { alreadyExists, DELETED_TOPIC, throwMissingResource, resourceNotFound } from './names.ts';
+import { recent as recentDeliveries, type RecentDeliveries } from './recent.ts';
 import { createSchemas, type Schema, type Schemas } from './schemas/schemas.ts';
 import { DELETED_REVISION, DELETED_SCHEMA } from './schemas/topic-schema.ts';
 import { createSnapshots, type Snapshots } from './snapshots.ts';
-import { retained, store, type Retained, type Stored } from './stored.ts';
-import { endCalls, isDetached, notPullable, type SubscriptionState } from './subscription-state.ts';
+import {
+  createRetainedMessages,
+  toStoredMessages,
+  type RetainedMessages,
+  type StoredMessage,
+} from './stored.ts';
+import { endCalls, detachedError, notPullableError, type SubscriptionState } from './subscription-state.ts';
 import {
   durationMs,
   type Duration,
@@ -31,7 +42,7 @@ export type Registry = Readonly<{
   /** Whether pushes can carry OIDC tokens. */
   signs: boolean;
   /** `retained` holds the messages that the topic starts with, for example from a saved state. */
-  createTopic(topic: Topic, retained?: Set<Stored>): Topic;
+  createTopic(topic: Topic, retained?: Set<StoredMessage>): Topic;
   /** These lookups throw NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   topic(name: string): Topic;
   replaceTopic(topic: Topic): Topic;
@@ -45,7 +56,7 @@ export type Registry = Readonly<{
   /** Returns the topic's message retention, or null if the topic was deleted. */
   topicRetention(topic: string): Duration | null;
   /** Returns the messages that the topic retains, or none if the topic was deleted. */
-  retained(topic: string): readonly Stored[];
+  retained(topic: string): readonly StoredMessage[];
   snapshots: Snapshots;
   /** Delete schemas and revisions with the two methods below, which also update the affected topics. */
   schemas: Omit<Schemas, 'remove' | 'removeRevision'>;
@@ -53,7 +64,7 @@ export type Registry = Readonly<{
   deleteSchemaRevision(reference: string): Schema;
   topicSubscriptions(topic: string): readonly string[];
   /** Stores the messages. They are not delivered until the result's `deliver` is called. */
-  publish(topic: string, messages: readonly PubsubMessage[]): Published;
+  publish(topic: string, messages: readonly PubsubMessage[]): PublishResult;
   messageIds: MessageIds;
   createSubscription(config: Subscription): Subscription;
   /** Builds a subscription from saved state. Returns a function that adds it to the registry. */
@@ -71,7 +82,7 @@ export type Registry = Readonly<{
   subscriptionNames(): Iterable<string>;
   states(): Iterable<SubscriptionState>;
   /** The most recently finished deliveries. */
-  recent: Recent;
+  recent: RecentDeliveries;
   /** Fails all open calls with the error, aborts pushes, stops all timers and removes every resource. */
   clear(error: Error): void;
 }>;
@@ -79,18 +90,22 @@ export type Registry = Readonly<{
 /** A subscription's saved state: its unacknowledged messages, its retained acknowledged messages and its idle time. */
 export type SavedSubscription = Readonly<{
   config: Subscription;
-  unacked: readonly Unacked[];
-  acked: Set<Stored>;
+  unacked: readonly UnackedMessage[];
+  acked: Set<StoredMessage>;
   idleMs: number;
 }>;
 
 /** The IDs of the published messages, and a function that delivers the messages to waiting consumers. */
-type Published = Readonly<{ messageIds: readonly string[]; deliver(): void }>;
+type PublishResult = Readonly<{ messageIds: readonly string[]; deliver(): void }>;
 
-type TopicState = { topic: Topic; readonly subscriptions: Set<Held>; readonly log: Retained };
+type TopicState = {
+  topic: Topic;
+  readonly subscriptions: Set<ActiveSubscription>;
+  readonly log: RetainedMessages;
+};
 
-type Settings = Pick<HeldPorts, 'clock'> &
-  Partial<Pick<HeldPorts, 'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff'>>;
+type Settings = Pick<ActiveSubscriptionPorts, 'clock'> &
+  Partial<Pick<ActiveSubscriptionPorts, 'log' | 'identity' | 'faults' | 'remoteTargets' | 'pushBackoff'>>;
 
 export function createRegistry({
   clock,
@@ -103,50 +118,51 @@ export function createRegistry({
   const topics = new Map<string, TopicState>();
   const snapshots = createSnapshots(clock.now);
   const schemas = createSchemas(clock.now);
-  const subscriptions = new Map<string, Held>();
+  const subscriptions = new Map<string, ActiveSubscription>();
   const ids = messageIds(clock);
   const recent = recentDeliveries();
-  const run = randomBytes(4).toString('hex');
+  const runId = randomBytes(4).toString('hex');
   let serial = 0;
 
-  const topicState = (name: string): TopicState => topics.get(name) ?? refuseMissing('topics', name);
-  const remove = (state: Held): void => {
+  const topicState = (name: string): TopicState => topics.get(name) ?? throwMissingResource('topics', name);
+  const remove = (state: ActiveSubscription): void => {
     const { name, topic } = state.current;
     topics.get(topic)?.subscriptions.delete(state);
     subscriptions.delete(name);
-    dropHeld(state, resourceNotFound(name));
+    closeSubscription(state, resourceNotFound(name));
   };
-  const lives = (state: Held): boolean => {
+  const checkNotExpired = (state: ActiveSubscription): boolean => {
     // A subscription that was already removed cannot expire again.
     if (!state.expiration.isOver() || subscriptions.get(state.current.name) !== state) return true;
     remove(state);
     log(`${state.current.name} has expired: it was not used for the time of its expiration policy`);
     return false;
   };
-  function* living(): Iterable<Held> {
-    for (const state of subscriptions.values()) if (lives(state)) yield state;
+  function* activeSubscriptions(): Iterable<ActiveSubscription> {
+    for (const state of subscriptions.values()) if (checkNotExpired(state)) yield state;
   }
-  const find = (name: string): Held | undefined => {
+  const find = (name: string): ActiveSubscription | undefined => {
     const state = subscriptions.get(name);
-    return state !== undefined && lives(state) ? state : undefined;
+    return state !== undefined && checkNotExpired(state) ? state : undefined;
   };
-  const held = (name: string): Held => find(name) ?? refuseMissing('subscriptions', name);
+  const getSubscription = (name: string): ActiveSubscription =>
+    find(name) ?? throwMissingResource('subscriptions', name);
   const topicRetention = (name: string): Duration | null =>
     topics.get(name)?.topic.messageRetentionDuration ?? null;
   const topicRetentionMs = (name: string): number => {
     const duration = topicRetention(name);
     return duration === null ? 0 : durationMs(duration);
   };
-  const publish = (name: string, messages: readonly PubsubMessage[]): Published => {
+  const publish = (name: string, messages: readonly PubsubMessage[]): PublishResult => {
     const { subscriptions: targets, log } = topicState(name);
-    const stored = store(messages, clock.now(), ids.next);
-    for (const one of stored) log.add(one);
+    const stored = toStoredMessages(messages, clock.now(), ids.next);
+    for (const storedMessage of stored) log.add(storedMessage);
     snapshots.published(name, stored);
-    const living = [...targets].filter(lives);
+    const living = [...targets].filter(checkNotExpired);
     for (const { delivery, matches } of living) {
-      for (const one of stored) {
+      for (const storedMessage of stored) {
         // A message that does not match the filter counts as acknowledged and never enters the backlog.
-        if (matches(one.message.attributes)) delivery.enqueue(one);
+        if (matches(storedMessage.message.attributes)) delivery.enqueue(storedMessage);
       }
     }
     return {
@@ -156,7 +172,7 @@ export function createRegistry({
       },
     };
   };
-  const ports: HeldPorts = {
+  const ports: ActiveSubscriptionPorts = {
     clock,
     log,
     identity,
@@ -166,16 +182,17 @@ export function createRegistry({
     topics,
     publish,
     topicRetentionMs,
-    lives,
+    lives: checkNotExpired,
     recent,
   };
-  const hold = (config: Subscription): Held => holdSubscription(ports, config, ackIds(run, serial++));
+  const activate = (config: Subscription): ActiveSubscription =>
+    createActiveSubscription(ports, config, createAckIdGenerator(runId, serial++));
 
   return {
     signs: identity !== undefined,
     createTopic(topic, retainedBefore = new Set()) {
       if (topics.has(topic.name)) throw alreadyExists(topic.name);
-      const log = retained(clock.now, () => topicRetentionMs(topic.name));
+      const log = createRetainedMessages(clock.now, () => topicRetentionMs(topic.name));
       topics.set(topic.name, { topic, subscriptions: new Set(), log });
       log.replace(retainedBefore);
       return topic;
@@ -192,14 +209,14 @@ export function createRegistry({
       topics.delete(name);
       snapshots.topicDeleted(name);
     },
-    subscription: held,
+    subscription: getSubscription,
     find,
-    deleteSubscription: (name) => remove(held(name)),
+    deleteSubscription: (name) => remove(getSubscription(name)),
     detachSubscription(name) {
-      const state = held(name);
+      const state = getSubscription(name);
       topics.get(state.current.topic)?.subscriptions.delete(state);
       state.current = { ...state.current, detached: true, retainAckedMessages: false };
-      endCalls(state, isDetached());
+      endCalls(state, detachedError());
       state.push?.abort();
       state.push = undefined;
       state.delivery.restart([], []);
@@ -217,34 +234,35 @@ export function createRegistry({
       }
     },
     deleteSchemaRevision(reference) {
-      const gone = schemas.removeRevision(reference);
-      const left = (id: string): string => (id === gone.revisionId ? DELETED_REVISION : id);
+      const removedRevision = schemas.removeRevision(reference);
+      const markIfDeleted = (id: string): string =>
+        id === removedRevision.revisionId ? DELETED_REVISION : id;
       for (const state of topics.values()) {
         const settings = state.topic.schemaSettings;
-        if (settings?.schema !== gone.name) continue;
+        if (settings?.schema !== removedRevision.name) continue;
         const [firstRevisionId, lastRevisionId] = [settings.firstRevisionId, settings.lastRevisionId].map(
-          left,
+          markIfDeleted,
         );
         const schemaSettings = { ...settings, firstRevisionId, lastRevisionId } as SchemaSettings;
         state.topic = { ...state.topic, schemaSettings };
       }
-      return gone;
+      return removedRevision;
     },
     messageIds: ids,
     topicSubscriptions: (name) =>
-      [...topicState(name).subscriptions].filter(lives).map(({ current }) => current.name),
+      [...topicState(name).subscriptions].filter(checkNotExpired).map(({ current }) => current.name),
     publish,
     createSubscription(config) {
       const target = topicState(config.topic);
       if (find(config.name) !== undefined) throw alreadyExists(config.name);
-      const state = hold(config);
+      const state = activate(config);
       subscriptions.set(config.name, state);
       target.subscriptions.add(state);
       setPush(ports, state);
       return config;
     },
     *prepareSubscription({ config, unacked, acked, idleMs }) {
-      const state = hold(config);
+      const state = activate(config);
       yield* state.delivery.restore(unacked, acked);
       return () => {
         state.expiration.restore(idleMs);
@@ -255,12 +273,12 @@ export function createRegistry({
       };
     },
     replaceSubscription(config) {
-      const state = held(config.name);
+      const state = getSubscription(config.name);
       const pushChanged = state.current.pushConfig !== config.pushConfig;
       // Record the activity under the old policy, because a shorter new ttl might make the subscription expire at once.
       state.expiration.used();
       state.current = config;
-      if (config.pushConfig !== null) endCalls(state, notPullable());
+      if (config.pushConfig !== null) endCalls(state, notPullableError());
       if (pushChanged) setPush(ports, state);
       return config;
     },
@@ -268,7 +286,7 @@ export function createRegistry({
     resource(name) {
       switch (name.split('/')[2]) {
         case 'subscriptions':
-          return { collection: 'subscriptions', holder: held(name) };
+          return { collection: 'subscriptions', holder: getSubscription(name) };
         case 'snapshots':
           return { collection: 'snapshots', holder: snapshots.holder(name) };
         case 'schemas':
@@ -284,11 +302,11 @@ export function createRegistry({
       schemas.find(name) !== undefined ||
       snapshots.list().some((snapshot) => snapshot.name === name),
     topicNames: () => topics.keys(),
-    subscriptionNames: () => [...living()].map(({ current }) => current.name),
-    states: living,
+    subscriptionNames: () => [...activeSubscriptions()].map(({ current }) => current.name),
+    states: activeSubscriptions,
     recent,
     clear(error) {
-      for (const state of subscriptions.values()) dropHeld(state, error);
+      for (const state of subscriptions.values()) closeSubscription(state, error);
       subscriptions.clear();
       topics.clear();
       snapshots.clear();

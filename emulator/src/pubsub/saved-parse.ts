@@ -4,17 +4,24 @@
  */
 import type { Policy } from '../iam/policy.ts';
 import { readPolicy } from '../iam/saved-policy.ts';
-import { accepted, assertUnique, type LongList, refused, SavedError, writeDuration } from '../saved-json.ts';
+import {
+  checkAtLocation,
+  assertUnique,
+  type LongList,
+  invalidValueError,
+  SavedError,
+  writeDuration,
+} from '../saved-json.ts';
 import { mapSteps, type Steps } from '../steps.ts';
 import { largeMap } from '../large-map.ts';
-import type { Unacked } from './backlog.ts';
+import type { UnackedMessage } from './backlog.ts';
 import { assertLabels } from './labels.ts';
 import { assertName, DELETED_TOPIC } from './names.ts';
 import { messageBytes } from './publish-limits.ts';
 import type { SavedSubscription } from './registry.ts';
-import type { Stored } from './stored.ts';
+import type { StoredMessage } from './stored.ts';
 import { stateReader } from './saved-shape.ts';
-import { assertKnown, parseSchema, type ParsedSchema } from './schemas/saved-schemas.ts';
+import { assertSavedSchemaExists, parseSchema, type ParsedSchema } from './schemas/saved-schemas.ts';
 import { newSubscription } from './subscription-config.ts';
 import { newTopic } from './topic-config.ts';
 import {
@@ -27,24 +34,24 @@ import {
 } from './wire.ts';
 
 export type ParsedPubsub = Readonly<{
-  topics: readonly Readonly<{ topic: Topic; retained: Set<Stored> }>[];
+  topics: readonly Readonly<{ topic: Topic; retained: Set<StoredMessage> }>[];
   subscriptions: readonly SavedSubscription[];
   schemas: readonly ParsedSchema[];
-  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: Iterable<Stored> }>[];
+  snapshots: readonly Readonly<{ snapshot: Snapshot; messages: Iterable<StoredMessage> }>[];
   policies: readonly Readonly<{ name: string; policy: Policy }>[];
   nextMessageId: string;
 }>;
 
 /** Stands in for a deleted topic, because subscription validation requires a valid topic name. */
-const SOME_TOPIC = 'projects/p/topics/deleted';
+const PLACEHOLDER_TOPIC = 'projects/p/topics/deleted';
 
-/** `signs` is true if this server can sign push tokens. */
-export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub> {
+/** `canSignTokens` is true if this server can sign push tokens. */
+export function* parsePubsub(saved: unknown, canSignTokens: boolean): Steps<ParsedPubsub> {
   const state = stateReader()(saved, 'pubsub');
   for (const kind of ['topics', 'subscriptions', 'schemas', 'snapshots'] as const) {
     assertUnique<{ name: string }>(state[kind], `pubsub.${kind}`, '.name', ({ name }) => name);
   }
-  const messages = largeMap<string, Stored>();
+  const messages = largeMap<string, StoredMessage>();
   let nextId = BigInt(state.nextMessageId);
   yield* state.messages((message) => {
     const { messageId, publishTime } = message;
@@ -57,53 +64,59 @@ export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub
   });
 
   const topicNames = new Set(state.topics.map(({ name }) => name));
-  const find = (messageId: string, place: string): Stored => {
+  const find = (messageId: string, location: string): StoredMessage => {
     const stored = messages.get(messageId);
-    if (stored === undefined) throw refused(place, messageId, 'the ID of one of pubsub.messages');
+    if (stored === undefined)
+      throw invalidValueError(location, messageId, 'the ID of one of pubsub.messages');
     return stored;
   };
-  function* findAll(ids: LongList<string>): Steps<Set<Stored>> {
-    const found = new Set<Stored>();
-    yield* ids((id, place) => found.add(find(id, place)));
+  function* findAll(ids: LongList<string>): Steps<Set<StoredMessage>> {
+    const found = new Set<StoredMessage>();
+    yield* ids((id, location) => found.add(find(id, location)));
     return found;
   }
-  const assertTopic = (topic: string, place: string): void => {
+  const assertTopic = (topic: string, location: string): void => {
     if (topic === DELETED_TOPIC || topicNames.has(topic)) return;
-    throw refused(`${place}.topic`, topic, `the name of one of pubsub.topics, ${DELETED_TOPIC}`);
+    throw invalidValueError(`${location}.topic`, topic, `the name of one of pubsub.topics, ${DELETED_TOPIC}`);
   };
 
   const schemas = state.schemas.map((schema, index) => parseSchema(schema, `pubsub.schemas[${index}]`));
   const revisions = new Map(schemas.map(({ name, revisions }) => [name, revisions]));
   const topics = yield* mapSteps(state.topics, function* ({ retained, ...topic }, index) {
-    const place = `pubsub.topics[${index}]`;
-    assertKnown(topic.schemaSettings, (name) => revisions.get(name), place);
+    const location = `pubsub.topics[${index}]`;
+    assertSavedSchemaExists(topic.schemaSettings, (name) => revisions.get(name), location);
     return {
-      topic: accepted(place, () => newTopic(topic)),
+      topic: checkAtLocation(location, () => newTopic(topic)),
       retained: yield* findAll(retained),
     };
   });
   const subscriptions = yield* mapSteps(state.subscriptions, function* (subscription, index) {
-    const { unacknowledged, acknowledged, idle, ...given } = subscription;
-    const place = `pubsub.subscriptions[${index}]`;
+    const { unacknowledged, acknowledged, idle, ...savedResource } = subscription;
+    const location = `pubsub.subscriptions[${index}]`;
     // A detached subscription may name a topic that has since been deleted.
-    if (!given.detached) assertTopic(given.topic, place);
-    const config = subscriptionOf(given, place, signs);
-    const unacked: Unacked[] = [];
-    yield* unacknowledged(({ messageId, failures, countedFailures }, where) =>
-      unacked.push({ stored: find(messageId, `${where}.messageId`), failures, countedFailures }),
+    if (!savedResource.detached) assertTopic(savedResource.topic, location);
+    const config = parseSubscription(savedResource, location, canSignTokens);
+    const unacked: UnackedMessage[] = [];
+    yield* unacknowledged(({ messageId, failures, countedFailures }, entryLocation) =>
+      unacked.push({ stored: find(messageId, `${entryLocation}.messageId`), failures, countedFailures }),
     );
-    return { config, unacked, acked: yield* findAll(acknowledged), idleMs: idleOf(idle, config, place) };
+    return {
+      config,
+      unacked,
+      acked: yield* findAll(acknowledged),
+      idleMs: parseIdleMs(idle, config, location),
+    };
   });
-  const snapshots = yield* mapSteps(state.snapshots, function* (given, index) {
-    const { name, topic, labels, expireTime } = given;
+  const snapshots = yield* mapSteps(state.snapshots, function* (savedResource, index) {
+    const { name, topic, labels, expireTime } = savedResource;
     const snapshot = { name, topic, labels, expireTime };
-    const place = `pubsub.snapshots[${index}]`;
-    assertTopic(snapshot.topic, place);
-    accepted(place, () => {
+    const location = `pubsub.snapshots[${index}]`;
+    assertTopic(snapshot.topic, location);
+    checkAtLocation(location, () => {
       assertName('snapshots', snapshot.name);
       assertLabels(snapshot.labels);
     });
-    return { snapshot, messages: yield* findAll(given.messages) };
+    return { snapshot, messages: yield* findAll(savedResource.messages) };
   });
   const policies = (['topics', 'subscriptions', 'schemas', 'snapshots'] as const).flatMap((kind) =>
     state[kind].flatMap(({ name, iamPolicy }, index) => {
@@ -121,19 +134,31 @@ export function* parsePubsub(saved: unknown, signs: boolean): Steps<ParsedPubsub
   };
 }
 
-function subscriptionOf(given: Subscription, place: string, signs: boolean): Subscription {
-  if (given.pushConfig?.pubsubWrapper && given.pushConfig.noWrapper) {
-    throw new SavedError(`${place}.pushConfig has pubsubWrapper and noWrapper. Expected: only one of them.`);
+function parseSubscription(
+  savedResource: Subscription,
+  location: string,
+  canSignTokens: boolean,
+): Subscription {
+  if (savedResource.pushConfig?.pubsubWrapper && savedResource.pushConfig.noWrapper) {
+    throw new SavedError(
+      `${location}.pushConfig has pubsubWrapper and noWrapper. Expected: only one of them.`,
+    );
   }
-  const { topic, detached } = given;
-  const legal = topic === DELETED_TOPIC ? SOME_TOPIC : topic;
-  const config = accepted(place, () => newSubscription({ ...given, topic: legal, detached: false }, signs));
+  const { topic, detached } = savedResource;
+  const validTopicName = topic === DELETED_TOPIC ? PLACEHOLDER_TOPIC : topic;
+  const config = checkAtLocation(location, () =>
+    newSubscription({ ...savedResource, topic: validTopicName, detached: false }, canSignTokens),
+  );
   return { ...config, topic, detached };
 }
 
-function idleOf(idle: Duration | null, { expirationPolicy }: Subscription, place: string): number {
+function parseIdleMs(idle: Duration | null, { expirationPolicy }: Subscription, location: string): number {
   const idleMs = idle === null ? 0 : durationMs(idle);
   const ttl = expirationPolicy?.ttl;
   if (idleMs >= 0 && (!ttl || idleMs < durationMs(ttl))) return idleMs;
-  throw refused(`${place}.idle`, idle && writeDuration(idle), 'a duration below expirationPolicy.ttl');
+  throw invalidValueError(
+    `${location}.idle`,
+    idle && writeDuration(idle),
+    'a duration below expirationPolicy.ttl',
+  );
 }

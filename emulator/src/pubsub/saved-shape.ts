@@ -11,30 +11,30 @@ import {
   longList,
   oneOf,
   optional,
-  type Read,
+  type Reader,
   record,
-  refused,
+  invalidValueError,
   shapeOf,
   strings,
   text,
   time,
-  whole,
+  integerBetween,
 } from '../saved-json.ts';
 import type { Subscription, Topic } from './wire.ts';
 
-const id: Read<string> = (value, place) => {
+const readMessageId: Reader<string> = (value, location) => {
   if (typeof value === 'string' && /^[1-9]\d{0,18}$/.test(value)) return value;
-  throw refused(place, value, 'a string of 1 to 19 digits');
+  throw invalidValueError(location, value, 'a string of 1 to 19 digits');
 };
-const ids = longList(id);
+const readMessageIds = longList(readMessageId);
 const labels = optional(strings, {});
-const count = optional(whole(0, Number.MAX_SAFE_INTEGER), 0);
+const count = optional(integerBetween(0, Number.MAX_SAFE_INTEGER), 0);
 
-const topic = () =>
+const topicReader = () =>
   record({
     ...shapeOf<Topic>(pubsubType('Topic')),
     name: text,
-    retained: ids,
+    retained: readMessageIds,
     iamPolicy: POLICY,
   });
 
@@ -51,13 +51,16 @@ const SCHEMA = record({
   ),
 });
 
-const subscription = () =>
+const subscriptionReader = () =>
   record({
     ...shapeOf<Subscription>(pubsubType('Subscription')),
     name: text,
     topic: text,
-    unacknowledged: longList(record({ messageId: id, failures: count, countedFailures: count }), 'messageId'),
-    acknowledged: ids,
+    unacknowledged: longList(
+      record({ messageId: readMessageId, failures: count, countedFailures: count }),
+      'messageId',
+    ),
+    acknowledged: readMessageIds,
     idle: optional(duration, null),
     iamPolicy: POLICY,
   });
@@ -67,12 +70,12 @@ const SNAPSHOT = record({
   topic: text,
   labels,
   expireTime: time,
-  messages: ids,
+  messages: readMessageIds,
   iamPolicy: POLICY,
 });
 
 const MESSAGE = record({
-  messageId: id,
+  messageId: readMessageId,
   publishTime: time,
   data: optional(bytes, Buffer.alloc(0)),
   attributes: labels,
@@ -82,10 +85,10 @@ const MESSAGE = record({
 /** This is a function so that the protobuf descriptors are only read when needed. */
 export const stateReader = () =>
   record({
-    topics: optional(list(topic()), []),
-    subscriptions: optional(list(subscription()), []),
+    topics: optional(list(topicReader()), []),
+    subscriptions: optional(list(subscriptionReader()), []),
     schemas: optional(list(SCHEMA), []),
     snapshots: optional(list(SNAPSHOT), []),
     messages: longList(MESSAGE, 'messageId'),
-    nextMessageId: optional(id, '1'),
+    nextMessageId: optional(readMessageId, '1'),
   });

@@ -26,50 +26,50 @@ import { status } from '@grpc/grpc-js';
 import { toJson } from '../edge/proto-json.ts';
 import { pubsubType } from '../edge/protos.ts';
 import { StatusError } from '../edge/status.ts';
-import { lazily, meaningful, writeDuration, writeMs, writeTimestamp } from '../saved-json.ts';
+import { mapLazily, omitEmptyFields, writeDuration, writeMs, writeTimestamp } from '../saved-json.ts';
 import { savePolicy } from '../iam/saved-policy.ts';
 import { mapSteps, type Steps } from '../steps.ts';
 import { largeMap } from '../large-map.ts';
 import type { Entry } from './backlog.ts';
 import type { Registry } from './registry.ts';
 import { type ParsedPubsub, parsePubsub } from './saved-parse.ts';
-import type { Stored } from './stored.ts';
+import type { StoredMessage } from './stored.ts';
 import { milliseconds, timestampMs } from './wire.ts';
 
 export function capturePubsub(registry: Registry): object {
-  const lists: (readonly Stored[])[] = [];
-  const idsOf = (all: readonly Stored[]): Iterable<unknown> => {
-    lists.push(all);
-    return lazily(all, ({ message }) => message.messageId);
+  const lists: (readonly StoredMessage[])[] = [];
+  const idsOf = (storedMessages: readonly StoredMessage[]): Iterable<unknown> => {
+    lists.push(storedMessages);
+    return mapLazily(storedMessages, ({ message }) => message.messageId);
   };
   const policyOf = (name: string): object | undefined =>
     savePolicy(registry.policies.find(registry.resource(name).holder));
   const topics = [...registry.topicNames()].map((name) => ({
     ...saveSettings('Topic', registry.topic(name)),
-    ...meaningful({ retained: idsOf(registry.retained(name)), iamPolicy: policyOf(name) }),
+    ...omitEmptyFields({ retained: idsOf(registry.retained(name)), iamPolicy: policyOf(name) }),
   }));
   const subscriptions = [...registry.states()].map(({ config, delivery, expiration }) => {
     const unacked = delivery.unacked();
     lists.push(unacked);
     return {
       ...saveSettings('Subscription', config()),
-      ...meaningful({ unacknowledged: saveWaiting(unacked), acknowledged: idsOf(delivery.acked()) }),
-      ...meaningful({ idle: idle(expiration.idleMs()), iamPolicy: policyOf(config().name) }),
+      ...omitEmptyFields({ unacknowledged: saveUnacked(unacked), acknowledged: idsOf(delivery.acked()) }),
+      ...omitEmptyFields({ idle: formatIdleTime(expiration.idleMs()), iamPolicy: policyOf(config().name) }),
     };
   });
   const schemas = [...registry.schemas.names()].map((name) => ({
     name,
-    ...meaningful({ iamPolicy: policyOf(name) }),
+    ...omitEmptyFields({ iamPolicy: policyOf(name) }),
     revisions: registry.schemas.revisions(name).map(({ schema }) => {
       const { revisionId, type, definition, revisionCreateTime } = schema;
       return { revisionId, type, definition, revisionCreateTime: writeTimestamp(revisionCreateTime) };
     }),
   }));
   const snapshots = registry.snapshots.list().map(({ name, topic, labels, expireTime }) =>
-    meaningful({
+    omitEmptyFields({
       name,
       topic,
-      labels: filled(labels),
+      labels: nullIfEmpty(labels),
       expireTime: writeMs(timestampMs(expireTime)),
       // Copy the list, because a later publish appends to it.
       messages: idsOf([...registry.snapshots.messages(name)]),
@@ -120,36 +120,38 @@ function replacePubsub(
 const saveSettings = (type: 'Topic' | 'Subscription', resource: object): object =>
   toJson(pubsubType(type), { ...resource, state: null });
 
-function saveWaiting(entries: readonly Entry[]): Iterable<unknown> {
+function saveUnacked(entries: readonly Entry[]): Iterable<unknown> {
   // Copy the failure counts now, because they may change while the list is being written.
-  const failed = new Map<Entry, object>();
+  const failureCounts = new Map<Entry, object>();
   for (const entry of entries) {
     const { failures, countedFailures } = entry;
-    if (failures + countedFailures > 0) failed.set(entry, meaningful({ failures, countedFailures }));
+    if (failures + countedFailures > 0)
+      failureCounts.set(entry, omitEmptyFields({ failures, countedFailures }));
   }
-  return lazily(entries, (entry) => ({ messageId: entry.message.messageId, ...failed.get(entry) }));
+  return mapLazily(entries, (entry) => ({ messageId: entry.message.messageId, ...failureCounts.get(entry) }));
 }
 
 /** Yields each message once, even if several lists contain it. */
-function* saveMessages(lists: readonly (readonly Stored[])[]): Generator<object | undefined> {
+function* saveMessages(lists: readonly (readonly StoredMessage[])[]): Generator<object | undefined> {
   const seen = largeMap<string, true>();
   for (const stored of lists.values().flatMap((list) => list)) {
     yield seen.set(stored.message.messageId, true) ? saveMessage(stored) : undefined;
   }
 }
 
-function saveMessage({ message, publishTimeMs }: Stored): object {
+function saveMessage({ message, publishTimeMs }: StoredMessage): object {
   const { messageId, data, attributes, orderingKey } = message;
-  return meaningful({
+  return omitEmptyFields({
     messageId,
     publishTime: writeMs(publishTimeMs),
     data: data.toString('base64'),
-    attributes: filled(attributes),
+    attributes: nullIfEmpty(attributes),
     orderingKey,
   });
 }
 
-const idle = (ms: number | undefined): string | null => (ms ? writeDuration(milliseconds(ms)) : null);
+const formatIdleTime = (ms: number | undefined): string | null =>
+  ms ? writeDuration(milliseconds(ms)) : null;
 
-const filled = (map: Readonly<Record<string, string>>): object | null =>
+const nullIfEmpty = (map: Readonly<Record<string, string>>): object | null =>
   Object.keys(map).length > 0 ? map : null;

@@ -7,7 +7,7 @@ import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
 import { assertAttached } from './pull.ts';
 import type { Registry } from './registry.ts';
-import { inOrder } from './stored.ts';
+import { mergeInPublishOrder } from './stored.ts';
 import type { Timestamp } from './wire.ts';
 
 export type SeekRequest = Readonly<{ subscription: string; time?: Timestamp | null; snapshot?: string }>;
@@ -20,17 +20,19 @@ export function seek(registry: Registry, { subscription, time, snapshot }: SeekR
   const state = registry.subscription(subscription);
   assertAttached(state.config());
   const { delivery, matches, expiration } = state;
-  const own = inOrder(delivery.unacked(), delivery.acked());
+  const subscriptionMessages = mergeInPublishOrder(delivery.unacked(), delivery.acked());
   if (time) {
     const fromMs = Number(time.seconds) * 1000 + time.nanos / 1_000_000;
-    const topic = registry
+    const topicMessages = registry
       .retained(state.config().topic)
       .filter(({ message }) => matches(message.attributes));
-    const wanted = inOrder(own, topic).filter(({ publishTimeMs }) => publishTimeMs >= fromMs);
+    const messagesToReplay = mergeInPublishOrder(subscriptionMessages, topicMessages).filter(
+      ({ publishTimeMs }) => publishTimeMs >= fromMs,
+    );
     expiration.used();
     delivery.restart(
-      wanted,
-      own.filter(({ publishTimeMs }) => publishTimeMs < fromMs),
+      messagesToReplay,
+      subscriptionMessages.filter(({ publishTimeMs }) => publishTimeMs < fromMs),
     );
     return;
   }
@@ -45,7 +47,7 @@ export function seek(registry: Registry, { subscription, time, snapshot }: SeekR
   const ids = new Set(wanted.map(({ message }) => message.messageId));
   expiration.used();
   delivery.restart(
-    inOrder(wanted),
-    own.filter(({ message }) => !ids.has(message.messageId)),
+    mergeInPublishOrder(wanted),
+    subscriptionMessages.filter(({ message }) => !ids.has(message.messageId)),
   );
 }

@@ -4,16 +4,16 @@ import { invalidArgument } from '../edge/status.ts';
 import { assertLabels } from './labels.ts';
 import { unary, type Log } from '../edge/unary.ts';
 import { assertName, generatedName, projectOf, projectPrefix } from './names.ts';
-import { page } from './paging.ts';
+import { paginate } from './paging.ts';
 import { assertAttached } from './pull.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, refuseSet } from './refuse.ts';
+import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
 import type { Registry } from './registry.ts';
 import { seek, type SeekRequest } from './seek.ts';
 import type { FieldMask, Paging, Snapshot } from './wire.ts';
 
-type CreateSnapshot = Readonly<{ name: string; subscription: string; labels: Snapshot['labels'] }>;
-type Update = Readonly<{ snapshot: Snapshot | null; updateMask: FieldMask | null }>;
+type CreateSnapshotRequest = Readonly<{ name: string; subscription: string; labels: Snapshot['labels'] }>;
+type UpdateSnapshotRequest = Readonly<{ snapshot: Snapshot | null; updateMask: FieldMask | null }>;
 
 export function snapshotMethods(registry: Registry, log: Log): UntypedServiceImplementation {
   const { snapshots } = registry;
@@ -22,19 +22,24 @@ export function snapshotMethods(registry: Registry, log: Log): UntypedServiceImp
       seek(registry, request);
       return {};
     }),
-    CreateSnapshot: unary(log, (request: CreateSnapshot) => {
-      refuseSet('snapshot', request, ['tags']);
+    CreateSnapshot: unary(log, (request: CreateSnapshotRequest) => {
+      rejectUnsupportedFields('snapshot', request, ['tags']);
       const { delivery, config, expiration } = registry.subscription(request.subscription);
-      const given = request.name || generatedName('snapshots', projectOf(request.subscription));
-      assertName('snapshots', given);
+      const snapshotName = request.name || generatedName('snapshots', projectOf(request.subscription));
+      assertName('snapshots', snapshotName);
       assertLabels(request.labels);
       assertAttached(config());
-      const made = snapshots.create(given, config().topic, request.labels, delivery.unacked());
+      const createdSnapshot = snapshots.create(
+        snapshotName,
+        config().topic,
+        request.labels,
+        delivery.unacked(),
+      );
       expiration.used();
-      return made;
+      return createdSnapshot;
     }),
     GetSnapshot: unary(log, ({ snapshot }: { snapshot: string }) => snapshots.get(snapshot)),
-    UpdateSnapshot: unary(log, ({ snapshot, updateMask }: Update) => {
+    UpdateSnapshot: unary(log, ({ snapshot, updateMask }: UpdateSnapshotRequest) => {
       if (snapshot === null) throw invalidArgument('The UpdateSnapshotRequest names no snapshot.');
       for (const field of maskedFields(updateMask, 'UpdateSnapshotRequest')) {
         if (field !== 'labels') {
@@ -52,9 +57,9 @@ export function snapshotMethods(registry: Registry, log: Log): UntypedServiceImp
     }),
     ListSnapshots: unary(log, (request: Paging & { project: string }) => {
       const prefix = projectPrefix(request.project, 'snapshots');
-      const own = snapshots.list().filter(({ name }) => name.startsWith(prefix));
-      const { names, nextPageToken } = page(
-        own.map(({ name }) => name),
+      const projectSnapshots = snapshots.list().filter(({ name }) => name.startsWith(prefix));
+      const { names, nextPageToken } = paginate(
+        projectSnapshots.map(({ name }) => name),
         request,
       );
       return { snapshots: names.map((name) => snapshots.get(name)), nextPageToken };

@@ -7,29 +7,29 @@ import type { StoragePolicy } from './wire.ts';
 
 /** Matches region names such as `europe-west1` and `northamerica-northeast2`. */
 const REGION = /^[a-z]+-[a-z]+\d+$/;
-const KEY = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/;
+const KMS_KEY_PATTERN = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/;
 
 /**
  * Throws INVALID_ARGUMENT for a malformed region or an empty list: "An empty list […] is not a valid configuration"
  * (pubsub.proto).
  */
-export function storagePolicy(given: StoragePolicy | null): StoragePolicy | null {
-  if (given === null) return null;
-  const { allowedPersistenceRegions: regions, enforceInTransit = false } = given;
+export function parseStoragePolicy(policy: StoragePolicy | null): StoragePolicy | null {
+  if (policy === null) return null;
+  const { allowedPersistenceRegions: regions, enforceInTransit = false } = policy;
   if (regions.length === 0) {
     throw invalidArgument('Invalid message_storage_policy: allowed_persistence_regions must not be empty.');
   }
-  const unknown = regions.find((region) => !REGION.test(region));
-  if (unknown !== undefined) {
-    throw invalidArgument(`Invalid message_storage_policy: ${unknown} is not a Google Cloud region.`);
+  const invalidRegion = regions.find((region) => !REGION.test(region));
+  if (invalidRegion !== undefined) {
+    throw invalidArgument(`Invalid message_storage_policy: ${invalidRegion} is not a Google Cloud region.`);
   }
   return { allowedPersistenceRegions: [...regions], enforceInTransit };
 }
 
 /** Throws INVALID_ARGUMENT unless the value is empty or a well-formed KMS key name. */
-export function kmsKeyName(given: string): string {
-  if (given === '' || KEY.test(given)) return given;
+export function parseKmsKeyName(keyName: string): string {
+  if (keyName === '' || KMS_KEY_PATTERN.test(keyName)) return keyName;
   throw invalidArgument(
-    `Invalid kms_key_name: ${given}. The expected format is projects/*/locations/*/keyRings/*/cryptoKeys/*.`,
+    `Invalid kms_key_name: ${keyName}. The expected format is projects/*/locations/*/keyRings/*/cryptoKeys/*.`,
   );
 }

@@ -2,14 +2,14 @@
 import { messageBytes } from './publish-limits.ts';
 import { timestamp, type PubsubMessage } from './wire.ts';
 
-export type Stored = Readonly<{ message: PubsubMessage; publishTimeMs: number; bytes: number }>;
+export type StoredMessage = Readonly<{ message: PubsubMessage; publishTimeMs: number; bytes: number }>;
 
 /** Assigns IDs and the publish time to published messages. */
-export function store(
+export function toStoredMessages(
   messages: readonly PubsubMessage[],
   publishTimeMs: number,
   nextMessageId: () => string,
-): readonly Stored[] {
+): readonly StoredMessage[] {
   const publishTime = timestamp(publishTimeMs);
   return messages.map(({ data, attributes, orderingKey }) => {
     // Copy the data, because it is a view into the request's buffer and would keep the whole request in memory.
@@ -20,8 +20,8 @@ export function store(
 }
 
 /** Merges the lists in publish order, which is ID order, and removes duplicates. */
-export function inOrder(...lists: readonly Iterable<Stored>[]): readonly Stored[] {
-  const all = new Map<string, Stored>();
+export function mergeInPublishOrder(...lists: readonly Iterable<StoredMessage>[]): readonly StoredMessage[] {
+  const all = new Map<string, StoredMessage>();
   for (const list of lists) {
     for (const stored of list) {
       if (!all.has(stored.message.messageId)) all.set(stored.message.messageId, stored);
@@ -32,35 +32,35 @@ export function inOrder(...lists: readonly Iterable<Stored>[]): readonly Stored[
 
 const compareIds = (a: string, b: string): number => a.length - b.length || (a < b ? -1 : 1);
 
-export type Retained = Readonly<{
-  add(stored: Stored): void;
+export type RetainedMessages = Readonly<{
+  add(stored: StoredMessage): void;
   /** Returns the messages that are still within the retention period. */
-  all(): readonly Stored[];
+  all(): readonly StoredMessage[];
   /** Replaces the messages. Takes ownership of the set and mutates it. */
-  replace(stored: Set<Stored>): void;
+  replace(stored: Set<StoredMessage>): void;
 }>;
 
 /** Creates a store that keeps messages for `retentionMs()` after their publish time. A retention of 0 keeps nothing. */
-export function retained(now: () => number, retentionMs: () => number): Retained {
-  let kept = new Set<Stored>();
-  const isOver = ({ publishTimeMs }: Stored): boolean => now() - publishTimeMs > retentionMs();
+export function createRetainedMessages(now: () => number, retentionMs: () => number): RetainedMessages {
+  let retainedSet = new Set<StoredMessage>();
+  const isExpired = ({ publishTimeMs }: StoredMessage): boolean => now() - publishTimeMs > retentionMs();
   return {
     add(stored) {
-      if (retentionMs() === 0) return kept.clear();
-      kept.add(stored);
+      if (retentionMs() === 0) return retainedSet.clear();
+      retainedSet.add(stored);
       // The set is roughly in publish order. A message that is out of order is dropped slightly later.
-      for (const first of kept) {
-        if (!isOver(first)) break;
-        kept.delete(first);
+      for (const first of retainedSet) {
+        if (!isExpired(first)) break;
+        retainedSet.delete(first);
       }
     },
     all() {
-      if (retentionMs() === 0) kept.clear();
-      for (const stored of kept) if (isOver(stored)) kept.delete(stored);
-      return [...kept];
+      if (retentionMs() === 0) retainedSet.clear();
+      for (const stored of retainedSet) if (isExpired(stored)) retainedSet.delete(stored);
+      return [...retainedSet];
     },
     replace(stored) {
-      kept = retentionMs() === 0 ? new Set() : stored;
+      retainedSet = retentionMs() === 0 ? new Set() : stored;
     },
   };
 }

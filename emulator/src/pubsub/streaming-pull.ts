@@ -10,25 +10,25 @@ import { invalidArgument } from '../edge/status.ts';
 import { assertDeadline, assertStreamDeadline } from './ack-deadline.ts';
 import { assertAckIds } from './ack-ids.ts';
 import type { DropsAck } from './dropped-acks.ts';
-import { acknowledgeInOrder, type RefusedIds } from './exactly-once.ts';
-import { received, type Consumer, type Lease } from './lease.ts';
+import { acknowledgeInOrder, type RejectedAckIds } from './exactly-once.ts';
+import { toReceivedMessage, type Consumer, type Lease } from './lease.ts';
 import { assertPullable, MAX_MESSAGES, MAX_RESPONSE_BYTES } from './pull.ts';
 import type { Registry } from './registry.ts';
-import { leaveCall, type SubscriptionState } from './subscription-state.ts';
+import { removeCall, type SubscriptionState } from './subscription-state.ts';
 import type { Confirmation, StreamingPullRequest, StreamingPullResponse, Subscription } from './wire.ts';
 
 export type StreamingPullCall = ServerDuplexStream<StreamingPullRequest, StreamingPullResponse>;
 
 /** The number of messages that a stream gets per turn, so that several clients share a large backlog. */
-const TURN = 100;
+const MESSAGES_PER_TURN = 100;
 
 type Stream = Readonly<{ next: (request: StreamingPullRequest) => void; leave: () => void }>;
 
 export function streamingPull(registry: Registry, call: StreamingPullCall, dropsAck: DropsAck): void {
   let stream: Stream | undefined;
-  let over = false;
+  let hasEnded = false;
   const leave = (): void => {
-    over = true;
+    hasEnded = true;
     stream?.leave();
   };
   const abort = (error: Error): void => {
@@ -37,16 +37,16 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
     call.emit('error', error);
   };
   call.on('data', (request: StreamingPullRequest) => {
-    if (over) return;
+    if (hasEnded) return;
     try {
-      if (stream === undefined) stream = open(registry, call, request, abort, dropsAck);
+      if (stream === undefined) stream = openStream(registry, call, request, abort, dropsAck);
       else stream.next(request);
     } catch (error) {
       abort(error instanceof Error ? error : new Error(String(error)));
     }
   });
   call.on('end', () => {
-    if (over) return;
+    if (hasEnded) return;
     leave();
     call.end();
   });
@@ -55,22 +55,22 @@ export function streamingPull(registry: Registry, call: StreamingPullCall, drops
   call.on('error', leave);
 }
 
-function open(
+function openStream(
   registry: Registry,
   call: StreamingPullCall,
-  first: StreamingPullRequest,
+  firstRequest: StreamingPullRequest,
   abort: (error: Error) => void,
   dropsAck: DropsAck,
 ): Stream {
-  const state = registry.subscription(first.subscription);
+  const state = registry.subscription(firstRequest.subscription);
   assertPullable(state.config());
-  assertStreamDeadline(first.streamAckDeadlineSeconds);
-  let ackDeadlineSeconds = first.streamAckDeadlineSeconds;
-  const maxMessages = limit(first.maxOutstandingMessages);
-  const maxBytes = limit(first.maxOutstandingBytes);
-  const keepsAlive = Number(first.protocolVersion) >= 1;
-  let messages = 0;
-  let bytes = 0;
+  assertStreamDeadline(firstRequest.streamAckDeadlineSeconds);
+  let ackDeadlineSeconds = firstRequest.streamAckDeadlineSeconds;
+  const maxMessages = parseLimit(firstRequest.maxOutstandingMessages);
+  const maxBytes = parseLimit(firstRequest.maxOutstandingBytes);
+  const keepsAlive = Number(firstRequest.protocolVersion) >= 1;
+  let outstandingMessages = 0;
+  let outstandingBytes = 0;
   let congested = false;
   const unsent = new Set<readonly Lease[]>();
 
@@ -78,31 +78,34 @@ function open(
     kind: 'stream',
     ackDeadlineSeconds: () => ackDeadlineSeconds,
     room: () =>
-      congested || messages >= maxMessages || (messages > 0 && bytes >= maxBytes)
+      congested ||
+      outstandingMessages >= maxMessages ||
+      (outstandingMessages > 0 && outstandingBytes >= maxBytes)
         ? undefined
         : {
-            messages: Math.min(maxMessages - messages, MAX_MESSAGES),
-            bytes: Math.min(maxBytes - bytes, MAX_RESPONSE_BYTES),
+            messages: Math.min(maxMessages - outstandingMessages, MAX_MESSAGES),
+            bytes: Math.min(maxBytes - outstandingBytes, MAX_RESPONSE_BYTES),
             // A message may exceed the response size limit if it is within the client's own byte limit.
-            oversize: messages === 0 || maxBytes - bytes > MAX_RESPONSE_BYTES,
+            oversize: outstandingMessages === 0 || maxBytes - outstandingBytes > MAX_RESPONSE_BYTES,
             oneOfAKey: false,
-            turn: TURN,
+            turn: MESSAGES_PER_TURN,
           },
     deliver(leases) {
       for (const { entry } of leases) {
-        messages += 1;
-        bytes += entry.bytes;
+        outstandingMessages += 1;
+        outstandingBytes += entry.bytes;
       }
       // The properties can change while the stream is open, and clients use the last values that they received.
-      const subscriptionProperties = properties(state.config());
+      const subscriptionProperties = subscriptionPropertiesOf(state.config());
       unsent.add(leases);
-      congested = !call.write({ receivedMessages: leases.map(received), subscriptionProperties }, () =>
-        unsent.delete(leases),
+      congested = !call.write(
+        { receivedMessages: leases.map(toReceivedMessage), subscriptionProperties },
+        () => unsent.delete(leases),
       );
     },
     released({ entry }) {
-      messages -= 1;
-      bytes -= entry.bytes;
+      outstandingMessages -= 1;
+      outstandingBytes -= entry.bytes;
     },
   };
   call.on('drain', () => {
@@ -114,14 +117,14 @@ function open(
   const confirm = (response: StreamingPullResponse): void => {
     call.write(response);
   };
-  call.write({ subscriptionProperties: properties(state.config()) });
+  call.write({ subscriptionProperties: subscriptionPropertiesOf(state.config()) });
   // This may reject the request, so it runs before the stream is registered as open.
-  settle(state, first, confirm, dropsAck);
+  applyAcksAndDeadlines(state, firstRequest, confirm, dropsAck);
   state.open.set(consumer, abort);
   state.delivery.join(consumer);
   return {
     next(request: StreamingPullRequest): void {
-      if (request.subscription !== '' && request.subscription !== first.subscription) {
+      if (request.subscription !== '' && request.subscription !== firstRequest.subscription) {
         throw invalidArgument('subscription must be set in the first request of a stream only');
       }
       for (const field of ['maxOutstandingMessages', 'maxOutstandingBytes', 'protocolVersion'] as const) {
@@ -132,22 +135,24 @@ function open(
         assertStreamDeadline(request.streamAckDeadlineSeconds);
         ackDeadlineSeconds = request.streamAckDeadlineSeconds;
       }
-      settle(state, request, confirm, dropsAck);
+      applyAcksAndDeadlines(state, request, confirm, dropsAck);
       // Clients with protocol version 1 treat a stream as dead if it does not respond to their keep-alive requests.
       if (keepsAlive) call.write({});
     },
     leave(): void {
-      leaveCall(state, consumer);
+      removeCall(state, consumer);
     },
   };
 }
 
-const properties = (config: Subscription): Required<StreamingPullResponse>['subscriptionProperties'] => ({
+const subscriptionPropertiesOf = (
+  config: Subscription,
+): Required<StreamingPullResponse>['subscriptionProperties'] => ({
   exactlyOnceDeliveryEnabled: config.enableExactlyOnceDelivery,
   messageOrderingEnabled: config.enableMessageOrdering,
 });
 
-function settle(
+function applyAcksAndDeadlines(
   { delivery, config }: SubscriptionState,
   request: StreamingPullRequest,
   confirm: (response: StreamingPullResponse) => void,
@@ -163,7 +168,7 @@ function settle(
   modifyDeadlineSeconds.forEach(assertDeadline);
   if (ackIds.length > 0 && !dropsAck('Acknowledge', name)) {
     if (exactlyOnce)
-      confirm({ acknowledgeConfirmation: outcome(ackIds, acknowledgeInOrder(delivery, ackIds)) });
+      confirm({ acknowledgeConfirmation: toConfirmation(ackIds, acknowledgeInOrder(delivery, ackIds)) });
     else delivery.acknowledge(ackIds);
   }
   if (modifyDeadlineAckIds.length > 0 && dropsAck('ModifyAckDeadline', name)) return;
@@ -172,13 +177,13 @@ function settle(
     new Map(modifyDeadlineAckIds.map((id, index) => [id, modifyDeadlineSeconds[index] ?? 0])),
   );
   if (exactlyOnce)
-    confirm({ modifyAckDeadlineConfirmation: outcome(modifyDeadlineAckIds, { invalidAckIds }) });
+    confirm({ modifyAckDeadlineConfirmation: toConfirmation(modifyDeadlineAckIds, { invalidAckIds }) });
 }
 
-function outcome(all: readonly string[], refused: RefusedIds): Confirmation {
-  const failed = new Set(Object.values(refused).flat());
-  return { ackIds: all.filter((id) => !failed.has(id)), ...refused };
+function toConfirmation(requestedIds: readonly string[], rejected: RejectedAckIds): Confirmation {
+  const failed = new Set(Object.values(rejected).flat());
+  return { ackIds: requestedIds.filter((id) => !failed.has(id)), ...rejected };
 }
 
 /** A value of 0 or less means no limit. */
-const limit = (value: string): number => (Number(value) > 0 ? Number(value) : Infinity);
+const parseLimit = (value: string): number => (Number(value) > 0 ? Number(value) : Infinity);

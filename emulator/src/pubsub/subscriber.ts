@@ -8,20 +8,23 @@ import type { DropsAck } from './dropped-acks.ts';
 import { acknowledgeInOrder, assertAllValid } from './exactly-once.ts';
 import { unary, type Log } from '../edge/unary.ts';
 import { projectPrefix } from './names.ts';
-import { page } from './paging.ts';
+import { paginate } from './paging.ts';
 import { pull, type PullRequest, type PullResponse } from './pull.ts';
-import { envelopeVersion, pushConfig } from './push-config.ts';
+import { envelopeVersion, parsePushConfig } from './push-config.ts';
 import type { Registry } from './registry.ts';
 import { snapshotMethods } from './snapshot-methods.ts';
 import { streamingPull, type StreamingPullCall } from './streaming-pull.ts';
-import { assertPullIfExactlyOnce, changedSubscription, newSubscription } from './subscription-config.ts';
+import { assertPullIfExactlyOnce, applySubscriptionUpdate, newSubscription } from './subscription-config.ts';
 import type { FieldMask, Paging, PushConfig, Subscription } from './wire.ts';
 
-const PULLED: PushConfig = { pushEndpoint: '', attributes: {}, oidcToken: null };
+const EMPTY_PUSH_CONFIG: PushConfig = { pushEndpoint: '', attributes: {}, oidcToken: null };
 
-type BySubscription = Readonly<{ subscription: string }>;
-type Update = Readonly<{ subscription: Subscription | null; updateMask: FieldMask | null }>;
-type AckIds = BySubscription & Readonly<{ ackIds: readonly string[] }>;
+type SubscriptionRequest = Readonly<{ subscription: string }>;
+type UpdateSubscriptionRequest = Readonly<{
+  subscription: Subscription | null;
+  updateMask: FieldMask | null;
+}>;
+type AckIdsRequest = SubscriptionRequest & Readonly<{ ackIds: readonly string[] }>;
 
 export function subscriberMethods(
   registry: Registry,
@@ -32,56 +35,63 @@ export function subscriberMethods(
   /**
    * The dead-letter topic must exist when it is configured. If it is deleted later, messages stay in the subscription.
    */
-  const withDeadLetterTopic = (config: Subscription): Subscription => {
+  const requireDeadLetterTopic = (config: Subscription): Subscription => {
     if (config.deadLetterPolicy !== null) registry.topic(config.deadLetterPolicy.deadLetterTopic);
     return config;
   };
-  const shown = (config: Subscription): Subscription => ({
+  const toResponse = (config: Subscription): Subscription => ({
     ...config,
     // Like the service, return an empty push config instead of null for a pull subscription.
-    pushConfig: config.pushConfig ?? PULLED,
+    pushConfig: config.pushConfig ?? EMPTY_PUSH_CONFIG,
     topicMessageRetentionDuration: registry.topicRetention(config.topic),
   });
   return {
     CreateSubscription: unary(log, (request: Subscription) =>
-      shown(registry.createSubscription(withDeadLetterTopic(newSubscription(request, registry.signs)))),
+      toResponse(
+        registry.createSubscription(requireDeadLetterTopic(newSubscription(request, registry.signs))),
+      ),
     ),
-    GetSubscription: unary(log, ({ subscription }: BySubscription) =>
-      shown(registry.subscription(subscription).config()),
+    GetSubscription: unary(log, ({ subscription }: SubscriptionRequest) =>
+      toResponse(registry.subscription(subscription).config()),
     ),
-    UpdateSubscription: unary(log, ({ subscription, updateMask }: Update) => {
+    UpdateSubscription: unary(log, ({ subscription, updateMask }: UpdateSubscriptionRequest) => {
       if (subscription === null)
         throw invalidArgument('The UpdateSubscriptionRequest names no subscription.');
       const current = registry.subscription(subscription.name).config();
-      const changed = changedSubscription(current, subscription, updateMask, registry.signs);
-      return shown(
+      const changed = applySubscriptionUpdate(current, subscription, updateMask, registry.signs);
+      return toResponse(
         registry.replaceSubscription(
-          changed.deadLetterPolicy === current.deadLetterPolicy ? changed : withDeadLetterTopic(changed),
+          changed.deadLetterPolicy === current.deadLetterPolicy ? changed : requireDeadLetterTopic(changed),
         ),
       );
     }),
-    DeleteSubscription: unary(log, ({ subscription }: BySubscription) => {
+    DeleteSubscription: unary(log, ({ subscription }: SubscriptionRequest) => {
       registry.deleteSubscription(subscription);
       return {};
     }),
     ListSubscriptions: unary(log, (request: Paging & { project: string }) => {
       const prefix = projectPrefix(request.project, 'subscriptions');
-      const own = [...registry.subscriptionNames()].filter((name) => name.startsWith(prefix));
-      const { names, nextPageToken } = page(own, request);
+      const projectSubscriptions = [...registry.subscriptionNames()].filter((name) =>
+        name.startsWith(prefix),
+      );
+      const { names, nextPageToken } = paginate(projectSubscriptions, request);
       return {
-        subscriptions: names.map((name) => shown(registry.subscription(name).config())),
+        subscriptions: names.map((name) => toResponse(registry.subscription(name).config())),
         nextPageToken,
       };
     }),
-    ModifyPushConfig: unary(log, (request: BySubscription & { pushConfig: PushConfig | null }) => {
+    ModifyPushConfig: unary(log, (request: SubscriptionRequest & { pushConfig: PushConfig | null }) => {
       const current = registry.subscription(request.subscription).config();
       const version = envelopeVersion(current.pushConfig);
-      const changed = { ...current, pushConfig: pushConfig(request.pushConfig, registry.signs, version) };
+      const changed = {
+        ...current,
+        pushConfig: parsePushConfig(request.pushConfig, registry.signs, version),
+      };
       assertPullIfExactlyOnce(changed);
       registry.replaceSubscription(changed);
       return {};
     }),
-    Acknowledge: unary(log, ({ subscription, ackIds }: AckIds) => {
+    Acknowledge: unary(log, ({ subscription, ackIds }: AckIdsRequest) => {
       const { delivery, config, expiration } = registry.subscription(subscription);
       const { enableExactlyOnceDelivery } = config();
       assertAckIds(ackIds, enableExactlyOnceDelivery);
@@ -92,7 +102,7 @@ export function subscriberMethods(
     }),
     ModifyAckDeadline: unary(
       log,
-      ({ subscription, ackIds, ackDeadlineSeconds }: AckIds & { ackDeadlineSeconds: number }) => {
+      ({ subscription, ackIds, ackDeadlineSeconds }: AckIdsRequest & { ackDeadlineSeconds: number }) => {
         const { delivery, config, expiration } = registry.subscription(subscription);
         const { enableExactlyOnceDelivery } = config();
         assertAckIds(ackIds, enableExactlyOnceDelivery);
@@ -107,7 +117,7 @@ export function subscriberMethods(
       pull(registry, clock, {
         request,
         cancelled: () => call.cancelled,
-        onCancelled: (act) => call.on('cancelled', act),
+        onCancelled: (callback) => call.on('cancelled', callback),
       }),
     ),
     ...snapshotMethods(registry, log),

@@ -6,9 +6,9 @@ import { invalidArgument } from '../edge/status.ts';
 import { parseFilter } from './filter.ts';
 import { assertLabels } from './labels.ts';
 import { assertName, generatedName, projectOf } from './names.ts';
-import { pushConfig } from './push-config.ts';
+import { parsePushConfig } from './push-config.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, refuseSet } from './refuse.ts';
+import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
 import {
   durationMs,
   seconds,
@@ -19,7 +19,7 @@ import {
   type Subscription,
 } from './wire.ts';
 
-const NOT_CARRIED_OUT = [
+const UNSUPPORTED_FIELDS = [
   'bigqueryConfig',
   'cloudStorageConfig',
   'bigtableConfig',
@@ -27,7 +27,7 @@ const NOT_CARRIED_OUT = [
   'messageTransforms',
   'tags',
 ];
-const CHANGEABLE = [
+const UPDATABLE_FIELDS = [
   'pushConfig',
   'ackDeadlineSeconds',
   'messageRetentionDuration',
@@ -47,70 +47,70 @@ const ATTEMPTS = { default: 5, min: 5, max: 100 };
 
 /**
  * Validates a new subscription and applies the defaults. Throws INVALID_ARGUMENT for a value outside the limits and
- * UNIMPLEMENTED for an unsupported option. `signs` is true if pushes can carry OIDC tokens.
+ * UNIMPLEMENTED for an unsupported option. `canSignTokens` is true if pushes can carry OIDC tokens.
  */
-export function newSubscription(request: Subscription, signs: boolean): Subscription {
+export function newSubscription(request: Subscription, canSignTokens: boolean): Subscription {
   assertName('topics', request.topic);
   const name = request.name || generatedName('subscriptions', projectOf(request.topic));
   assertName('subscriptions', name);
-  refuseSet('subscription', request, NOT_CARRIED_OUT);
+  rejectUnsupportedFields('subscription', request, UNSUPPORTED_FIELDS);
   assertLabels(request.labels);
-  const checked: Subscription = {
+  const validated: Subscription = {
     name,
     topic: request.topic,
-    pushConfig: pushConfig(request.pushConfig, signs),
-    ackDeadlineSeconds: ackDeadline(request.ackDeadlineSeconds),
-    messageRetentionDuration: retention(request.messageRetentionDuration),
+    pushConfig: parsePushConfig(request.pushConfig, canSignTokens),
+    ackDeadlineSeconds: parseAckDeadline(request.ackDeadlineSeconds),
+    messageRetentionDuration: parseRetention(request.messageRetentionDuration),
     labels: request.labels,
     enableMessageOrdering: request.enableMessageOrdering,
-    expirationPolicy: expiration(request.expirationPolicy),
-    deadLetterPolicy: deadLetterPolicy(request.deadLetterPolicy),
-    retryPolicy: retryPolicy(request.retryPolicy),
-    filter: filter(request.filter),
+    expirationPolicy: parseExpirationPolicy(request.expirationPolicy),
+    deadLetterPolicy: parseDeadLetterPolicy(request.deadLetterPolicy),
+    retryPolicy: parseRetryPolicy(request.retryPolicy),
+    filter: validateFilter(request.filter),
     enableExactlyOnceDelivery: request.enableExactlyOnceDelivery,
     retainAckedMessages: request.retainAckedMessages,
     detached: false,
     state: 'ACTIVE',
   };
-  assertPullIfExactlyOnce(checked);
-  assertOutlivesMessages(checked);
-  return checked;
+  assertPullIfExactlyOnce(validated);
+  assertTtlCoversRetention(validated);
+  return validated;
 }
 
 /**
  * Returns the subscription with the masked fields replaced. Throws the errors of `newSubscription`, and
  * INVALID_ARGUMENT for an immutable field.
  */
-export function changedSubscription(
+export function applySubscriptionUpdate(
   current: Subscription,
   request: Subscription,
   mask: FieldMask | null,
-  signs: boolean,
+  canSignTokens: boolean,
 ): Subscription {
   const fields = maskedFields(mask, 'UpdateSubscriptionRequest');
-  const changeable: readonly string[] = CHANGEABLE;
-  refuseSet(
+  const updatable: readonly string[] = UPDATABLE_FIELDS;
+  rejectUnsupportedFields(
     'subscription',
     request,
-    NOT_CARRIED_OUT.filter((field) => fields.includes(field)),
+    UNSUPPORTED_FIELDS.filter((field) => fields.includes(field)),
   );
   for (const field of fields) {
-    if (!changeable.includes(field) && !NOT_CARRIED_OUT.includes(field)) {
+    if (!updatable.includes(field) && !UNSUPPORTED_FIELDS.includes(field)) {
       throw invalidArgument(
         `Invalid update_mask provided in the UpdateSubscriptionRequest: '${snakeCase(field)}' cannot be updated.`,
       );
     }
   }
-  const wanted = Object.fromEntries(Object.entries(request).filter(([field]) => fields.includes(field)));
+  const updates = Object.fromEntries(Object.entries(request).filter(([field]) => fields.includes(field)));
   // Validate the changes as if this were a new subscription. Use a placeholder topic, because the real topic may have
   // been deleted.
-  const checked = newSubscription(
-    { ...current, ...wanted, topic: 'projects/p/topics/unchanged', detached: false },
-    signs,
+  const validated = newSubscription(
+    { ...current, ...updates, topic: 'projects/p/topics/unchanged', detached: false },
+    canSignTokens,
   );
-  const changes = CHANGEABLE.filter((field) => fields.includes(field)).map((field) => [
+  const changes = UPDATABLE_FIELDS.filter((field) => fields.includes(field)).map((field) => [
     field,
-    checked[field],
+    validated[field],
   ]);
   return { ...current, ...Object.fromEntries(changes) };
 }
@@ -130,7 +130,7 @@ export function assertPullIfExactlyOnce(config: Subscription): void {
  * (https://cloud.google.com/pubsub/docs/create-subscription). Equal values are accepted, because the maximum retention
  * equals the default period.
  */
-function assertOutlivesMessages({ expirationPolicy, messageRetentionDuration }: Subscription): void {
+function assertTtlCoversRetention({ expirationPolicy, messageRetentionDuration }: Subscription): void {
   const ttl = expirationPolicy?.ttl;
   if (!ttl || messageRetentionDuration === null) return;
   const [ttlSeconds, retentionSeconds] = [ttl, messageRetentionDuration].map(
@@ -142,14 +142,14 @@ function assertOutlivesMessages({ expirationPolicy, messageRetentionDuration }: 
   );
 }
 
-function ackDeadline(value: number): number {
+function parseAckDeadline(value: number): number {
   if (value === 0) return ACK_DEADLINE_SECONDS.default;
   const { min, max } = ACK_DEADLINE_SECONDS;
   assertWithin('ack_deadline_seconds', value, min, max);
   return value;
 }
 
-function retention(value: Duration | null): Duration {
+function parseRetention(value: Duration | null): Duration {
   if (value === null) return seconds(RETENTION_SECONDS.default);
   assertWithin(
     'message_retention_duration (seconds)',
@@ -160,7 +160,7 @@ function retention(value: Duration | null): Duration {
   return value;
 }
 
-function expiration(value: Subscription['expirationPolicy']): Subscription['expirationPolicy'] {
+function parseExpirationPolicy(value: Subscription['expirationPolicy']): Subscription['expirationPolicy'] {
   if (value === null) return { ttl: seconds(EXPIRATION_SECONDS.default) };
   // A policy without a ttl means: never expires.
   if (value.ttl !== null) {
@@ -174,7 +174,7 @@ function expiration(value: Subscription['expirationPolicy']): Subscription['expi
   return value;
 }
 
-function deadLetterPolicy(value: DeadLetterPolicy | null): DeadLetterPolicy | null {
+function parseDeadLetterPolicy(value: DeadLetterPolicy | null): DeadLetterPolicy | null {
   if (value === null) return null;
   assertName('topics', value.deadLetterTopic);
   const attempts = value.maxDeliveryAttempts === 0 ? ATTEMPTS.default : value.maxDeliveryAttempts;
@@ -182,7 +182,7 @@ function deadLetterPolicy(value: DeadLetterPolicy | null): DeadLetterPolicy | nu
   return { deadLetterTopic: value.deadLetterTopic, maxDeliveryAttempts: attempts };
 }
 
-function retryPolicy(value: RetryPolicy | null): RetryPolicy | null {
+function parseRetryPolicy(value: RetryPolicy | null): RetryPolicy | null {
   if (value === null) return null;
   const minimumBackoff = value.minimumBackoff ?? seconds(BACKOFF_SECONDS.minimum);
   const maximumBackoff = value.maximumBackoff ?? seconds(BACKOFF_SECONDS.maximum);
@@ -195,7 +195,7 @@ function retryPolicy(value: RetryPolicy | null): RetryPolicy | null {
   return { minimumBackoff, maximumBackoff };
 }
 
-function filter(value: string): string {
+function validateFilter(value: string): string {
   parseFilter(value);
   return value;
 }

@@ -19,7 +19,7 @@ export type SubscriptionState = Readonly<{
 }>;
 
 /** Removes a stream or pull that has ended, and records that the subscription was in use until now. */
-export function leaveCall({ open, delivery, expiration }: SubscriptionState, consumer: Consumer): void {
+export function removeCall({ open, delivery, expiration }: SubscriptionState, consumer: Consumer): void {
   // Record the activity first, while the open call still prevents expiration.
   if (open.has(consumer)) expiration.used();
   open.delete(consumer);
@@ -29,13 +29,13 @@ export function leaveCall({ open, delivery, expiration }: SubscriptionState, con
 /** Ends the open streams and waiting pulls with the error. */
 export function endCalls(state: SubscriptionState, error: Error): void {
   for (const [consumer, abort] of state.open) {
-    leaveCall(state, consumer);
+    removeCall(state, consumer);
     abort(error);
   }
 }
 
-export const isDetached = (): StatusError =>
+export const detachedError = (): StatusError =>
   new StatusError(status.FAILED_PRECONDITION, 'The subscription is detached from its topic.');
 
-export const notPullable = (): StatusError =>
+export const notPullableError = (): StatusError =>
   new StatusError(status.FAILED_PRECONDITION, 'This method is not supported for this subscription type.');

@@ -4,25 +4,25 @@
  * them.
  */
 import { invalidArgument } from '../edge/status.ts';
-import { ingestion } from './ingestion.ts';
+import { parseIngestion } from './ingestion.ts';
 import { assertLabels } from './labels.ts';
 import { assertName } from './names.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, refuseSet } from './refuse.ts';
-import { changedSettings, schemaSettings } from './schemas/topic-schema.ts';
-import { kmsKeyName, storagePolicy } from './storage-settings.ts';
+import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
+import { updateSettingsField, parseSchemaSettings } from './schemas/topic-schema.ts';
+import { parseKmsKeyName, parseStoragePolicy } from './storage-settings.ts';
 import { durationMs, type Duration, type FieldMask, type Ingestion, type Topic } from './wire.ts';
 
-const NOT_CARRIED_OUT = ['messageTransforms', 'tags'];
+const UNSUPPORTED_FIELDS = ['messageTransforms', 'tags'];
 /** The only field whose subfields can be updated individually. */
-const SCHEMA = 'schemaSettings';
+const SCHEMA_FIELD = 'schemaSettings';
 /** 10 minutes to 31 days: google/pubsub/v1/pubsub.proto. */
 const RETENTION_SECONDS = { min: 600, max: 2_678_400 };
 
 /** Throws INVALID_ARGUMENT for an invalid name and UNIMPLEMENTED for an unsupported option. */
 export function newTopic(request: Topic): Topic {
   assertName('topics', request.name);
-  refuseSet('topic', request, NOT_CARRIED_OUT);
+  rejectUnsupportedFields('topic', request, UNSUPPORTED_FIELDS);
   const { name, labels, messageRetentionDuration } = request;
   assertLabels(labels);
   assertRetention(messageRetentionDuration);
@@ -30,9 +30,9 @@ export function newTopic(request: Topic): Topic {
     name,
     labels,
     messageRetentionDuration,
-    schemaSettings: schemaSettings(request.schemaSettings ?? null),
-    messageStoragePolicy: storagePolicy(request.messageStoragePolicy ?? null),
-    kmsKeyName: kmsKeyName(request.kmsKeyName ?? ''),
+    schemaSettings: parseSchemaSettings(request.schemaSettings ?? null),
+    messageStoragePolicy: parseStoragePolicy(request.messageStoragePolicy ?? null),
+    kmsKeyName: parseKmsKeyName(request.kmsKeyName ?? ''),
     ...withIngestion(request.ingestionDataSourceSettings ?? null),
   };
 }
@@ -41,10 +41,10 @@ export function newTopic(request: Topic): Topic {
  * Returns the topic with the masked fields replaced. The mask may name subfields of `schema_settings`. Throws
  * INVALID_ARGUMENT for an invalid value or an immutable field.
  */
-export function changedTopic(current: Topic, request: Topic, mask: FieldMask | null): Topic {
+export function applyTopicUpdate(current: Topic, request: Topic, mask: FieldMask | null): Topic {
   let changed = current;
-  for (const field of maskedFields(mask, 'UpdateTopicRequest', [SCHEMA])) {
-    const settings = withSchema(changed, request, field);
+  for (const field of maskedFields(mask, 'UpdateTopicRequest', [SCHEMA_FIELD])) {
+    const settings = updateSchemaSettings(changed, request, field);
     if (field === 'labels') {
       assertLabels(request.labels);
       changed = { ...changed, labels: request.labels };
@@ -52,7 +52,10 @@ export function changedTopic(current: Topic, request: Topic, mask: FieldMask | n
       assertRetention(request.messageRetentionDuration);
       changed = { ...changed, messageRetentionDuration: request.messageRetentionDuration };
     } else if (field === 'messageStoragePolicy') {
-      changed = { ...changed, messageStoragePolicy: storagePolicy(request.messageStoragePolicy ?? null) };
+      changed = {
+        ...changed,
+        messageStoragePolicy: parseStoragePolicy(request.messageStoragePolicy ?? null),
+      };
     } else if (field === 'ingestionDataSourceSettings') {
       changed = { ...changed, ...withIngestion(request.ingestionDataSourceSettings ?? null) };
     } else if (settings !== undefined) {
@@ -67,19 +70,19 @@ export function changedTopic(current: Topic, request: Topic, mask: FieldMask | n
 }
 
 /** Returns the validated ingestion settings and the topic state that results from them. */
-function withIngestion(given: Ingestion | null): Pick<Topic, 'ingestionDataSourceSettings' | 'state'> {
-  const ingestionDataSourceSettings = ingestion(given);
+function withIngestion(requested: Ingestion | null): Pick<Topic, 'ingestionDataSourceSettings' | 'state'> {
+  const ingestionDataSourceSettings = parseIngestion(requested);
   const state = ingestionDataSourceSettings === null ? 'ACTIVE' : 'INGESTION_RESOURCE_ERROR';
   return { ingestionDataSourceSettings, state };
 }
 
 /** Returns the updated schema settings, or undefined if `field` is not a schema settings field. */
-function withSchema(current: Topic, request: Topic, field: string): Topic['schemaSettings'] {
-  const [whole, inner] = field.split('.');
-  if (whole !== SCHEMA) return undefined;
-  return inner === undefined
-    ? schemaSettings(request.schemaSettings ?? null)
-    : changedSettings(current.schemaSettings, request.schemaSettings, inner);
+function updateSchemaSettings(current: Topic, request: Topic, field: string): Topic['schemaSettings'] {
+  const [topLevelField, subfield] = field.split('.');
+  if (topLevelField !== SCHEMA_FIELD) return undefined;
+  return subfield === undefined
+    ? parseSchemaSettings(request.schemaSettings ?? null)
+    : updateSettingsField(current.schemaSettings, request.schemaSettings, subfield);
 }
 
 function assertRetention(value: Duration | null): void {

@@ -4,8 +4,8 @@
  */
 import type { ServiceError } from '@grpc/grpc-js';
 import { definitionOf } from '../edge/protos.ts';
-import { caller } from '../edge/grpc-call.ts';
-import { type Service, TITLE } from '../stack/services.ts';
+import { createGrpcClient } from '../edge/grpc-call.ts';
+import { type Service, SERVICE_TITLES } from '../stack/services.ts';
 import { SeedError } from './named.ts';
 import type { Seed } from './seed.ts';
 
@@ -14,20 +14,20 @@ export async function applySeed(
   { steps }: Seed,
   addresses: Readonly<Partial<Record<Service, string>>>,
 ): Promise<void> {
-  for (const [rpc, same] of Map.groupBy(steps, (step) => step.rpc)) {
-    const [first] = same;
+  for (const [rpc, rpcSteps] of Map.groupBy(steps, (step) => step.rpc)) {
+    const [first] = rpcSteps;
     if (first === undefined) continue;
     const address = addresses[first.service];
     if (address === undefined) {
       throw new SeedError(
         first.at,
-        `${TITLE[first.service]} is not running. Add it to the stack's services.`,
+        `${SERVICE_TITLES[first.service]} is not running. Add it to the stack's services.`,
       );
     }
-    const client = caller(address, definitionOf(first.service));
+    const client = createGrpcClient(address, definitionOf(first.service));
     try {
       await Promise.all(
-        same.map(({ at, request }) =>
+        rpcSteps.map(({ at, request }) =>
           client.call(rpc, request).catch((error: ServiceError) => {
             throw new SeedError(at, error.details);
           }),

@@ -1,9 +1,9 @@
 /** Converts a seed's document to the Firestore write that creates or replaces it. */
 import { readTimestamp } from '../edge/json-times.ts';
-import { type Named, SeedError } from './named.ts';
+import { type NamedItem, SeedError } from './named.ts';
 
 /** The fields of Google's Value type that a seed can write explicitly, because plain JSON cannot express them. */
-const TYPED = [
+const TYPED_VALUE_FIELDS = [
   'timestampValue',
   'bytesValue',
   'referenceValue',
@@ -15,18 +15,20 @@ const TYPED = [
 /**
  * Builds the `Commit` request for a document. Its name is either a path within the database or a full resource name.
  */
-export function writeOf({ name, options }: Named, project: string, at: string): object {
-  const full = name.startsWith('projects/')
+export function toCommitRequest({ name, options }: NamedItem, project: string, location: string): object {
+  const fullName = name.startsWith('projects/')
     ? name
     : `projects/${project}/databases/(default)/documents/${name}`;
-  const database = full.split('/').slice(0, 4).join('/');
-  return { database, writes: [{ update: { name: full, fields: fieldsOf(options, at) } }] };
+  const database = fullName.split('/').slice(0, 4).join('/');
+  return { database, writes: [{ update: { name: fullName, fields: fieldsOf(options, location) } }] };
 }
 
-const fieldsOf = (fields: object, at: string): object =>
-  Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, valueOf(value, `${at}.${name}`)]));
+const fieldsOf = (fields: object, location: string): object =>
+  Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => [name, valueOf(value, `${location}.${name}`)]),
+  );
 
-function valueOf(value: unknown, at: string): object {
+function valueOf(value: unknown, location: string): object {
   if (value === null || value === undefined) return { nullValue: 'NULL_VALUE' };
   if (typeof value === 'boolean') return { booleanValue: value };
   if (typeof value === 'string') return { stringValue: value };
@@ -34,21 +36,22 @@ function valueOf(value: unknown, at: string): object {
     return Number.isSafeInteger(value) ? { integerValue: String(value) } : { doubleValue: value };
   }
   if (Array.isArray(value)) {
-    return { arrayValue: { values: value.map((item, index) => valueOf(item, `${at}.${index}`)) } };
+    return { arrayValue: { values: value.map((item, index) => valueOf(item, `${location}.${index}`)) } };
   }
-  if (typeof value !== 'object') throw new SeedError(at, `Firestore cannot store a ${typeof value}.`);
-  const [only, ...more] = Object.entries(value);
-  if (only !== undefined && more.length === 0 && TYPED.includes(only[0])) return typed(only[0], only[1], at);
-  return { mapValue: { fields: fieldsOf(value, at) } };
+  if (typeof value !== 'object') throw new SeedError(location, `Firestore cannot store a ${typeof value}.`);
+  const [firstEntry, ...otherEntries] = Object.entries(value);
+  if (firstEntry !== undefined && otherEntries.length === 0 && TYPED_VALUE_FIELDS.includes(firstEntry[0]))
+    return toTypedValue(firstEntry[0], firstEntry[1], location);
+  return { mapValue: { fields: fieldsOf(value, location) } };
 }
 
-function typed(type: string, value: unknown, at: string): object {
-  const made = typedValue(type, value);
-  if (made !== undefined) return { [type]: made };
-  throw new SeedError(at, `${JSON.stringify(value)} is not a valid ${type}.`);
+function toTypedValue(type: string, value: unknown, location: string): object {
+  const parsed = parseTypedValue(type, value);
+  if (parsed !== undefined) return { [type]: parsed };
+  throw new SeedError(location, `${JSON.stringify(value)} is not a valid ${type}.`);
 }
 
-function typedValue(type: string, value: unknown): unknown {
+function parseTypedValue(type: string, value: unknown): unknown {
   switch (type) {
     case 'timestampValue':
       return typeof value === 'string' ? readTimestamp(value) : undefined;

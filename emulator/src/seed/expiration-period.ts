@@ -2,7 +2,7 @@
  * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
  * gcloud's `--expiration-period`. The server checks the minimum.
  */
-import { type Options, type Path, type PlaceOf, SeedError } from './named.ts';
+import { type Options, type Path, type Locate, SeedError } from './named.ts';
 
 const UNIT_SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 } as const;
 type Unit = keyof typeof UNIT_SECONDS;
@@ -14,13 +14,13 @@ type Unit = keyof typeof UNIT_SECONDS;
 export function withExpirationPolicy(
   { expirationPeriod, ...options }: Options,
   path: Path,
-  placeOf: PlaceOf,
+  locate: Locate,
 ): Options {
   // Null means that the field is absent, as in all of Google's JSON.
   if (expirationPeriod === undefined || expirationPeriod === null) return options;
   if (options['expirationPolicy'] !== undefined && options['expirationPolicy'] !== null) {
     throw new SeedError(
-      placeOf(path),
+      locate(path),
       'expirationPeriod and expirationPolicy are both set. Expected: only one of them.',
     );
   }
@@ -28,11 +28,11 @@ export function withExpirationPolicy(
   const text = typeof expirationPeriod === 'string' ? expirationPeriod : '';
   const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
   if (count === undefined) {
-    const accepted = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
-    const shown = JSON.stringify(expirationPeriod);
+    const expected = 'never, or a duration such as 45d (an integer followed by s, m, h or d)';
+    const quotedPeriod = JSON.stringify(expirationPeriod);
     throw new SeedError(
-      placeOf([...path, 'expirationPeriod']),
-      `${shown} is not a valid period. Expected: ${accepted}.`,
+      locate([...path, 'expirationPeriod']),
+      `${quotedPeriod} is not a valid period. Expected: ${expected}.`,
     );
   }
   return { ...options, expirationPolicy: { ttl: `${Number(count) * UNIT_SECONDS[unit as Unit]}s` } };

@@ -6,7 +6,7 @@ import { type Seed, seedFrom, type SeedDescription } from './seed.ts';
 /** Parses a seed from YAML or JSON text. Throws an error that names the file, line and path of a mistake. */
 export function parseSeed(text: string, file: string): Seed {
   const { value, lineOf } = parseYamlOrJson(text, file);
-  const placeOf = (path: Path): string =>
+  const locate = (path: Path): string =>
     path.length === 0 ? file : `${file}:${lineOf(path)}: ${path.join('.')}`;
-  return seedFrom((value ?? {}) as SeedDescription, placeOf);
+  return seedFrom((value ?? {}) as SeedDescription, locate);
 }

@@ -13,17 +13,17 @@ import { checkTriggers, type Trigger } from '../firestore/triggers.ts';
 import type { TtlPolicy } from '../firestore/ttl.ts';
 import { fromJson } from '../edge/proto-json.ts';
 import { DEFAULT_PROJECT, projectOf, type Service } from '../stack/services.ts';
-import { writeOf } from './documents.ts';
+import { toCommitRequest } from './documents.ts';
 import { withExpirationPolicy } from './expiration-period.ts';
 import {
-  type Named,
-  named,
-  objectAt,
+  type NamedItem,
+  readNamedItems,
+  readObject,
   type Options,
-  optionalText,
+  readOptionalString,
   type Path,
-  type PlaceOf,
-  placeIn,
+  type Locate,
+  locateIn,
   SeedError,
 } from './named.ts';
 
@@ -73,128 +73,138 @@ export type SeedDescription = Readonly<{
   }>;
 }>;
 
-const KEYS = ['project', 'location', 'topics', 'subscriptions', 'queues', 'firestore'];
-const DOCUMENTS = ['firestore', 'documents'];
+const ROOT_KEYS = ['project', 'location', 'topics', 'subscriptions', 'queues', 'firestore'];
+const DOCUMENTS_PATH = ['firestore', 'documents'];
 const FIRESTORE_KEYS = ['documents', 'ttl', 'triggers', 'indexes', 'fieldOverrides'];
 
 /** Creates a seed from a plain object. Throws an error that names the path of a mistake. */
-export function seedFrom(description: SeedDescription, placeOf: PlaceOf = placeIn('seed')): Seed {
-  const root = objectAt(description, [], placeOf, KEYS);
-  const project = projectIn(root, placeOf);
-  const location = optionalText(root['location'], ['location'], placeOf) ?? 'us-central1';
-  const full = (kind: string, name: string): string =>
+export function seedFrom(description: SeedDescription, locate: Locate = locateIn('seed')): Seed {
+  const root = readObject(description, [], locate, ROOT_KEYS);
+  const project = readProject(root, locate);
+  const location = readOptionalString(root['location'], ['location'], locate) ?? 'us-central1';
+  const toFullName = (kind: string, name: string): string =>
     name.startsWith('projects/') ? name : `projects/${project}/${kind}/${name}`;
-  const firestore = objectAt(root['firestore'] ?? {}, ['firestore'], placeOf, FIRESTORE_KEYS);
+  const firestore = readObject(root['firestore'] ?? {}, ['firestore'], locate, FIRESTORE_KEYS);
 
-  const request = (type: protobuf.Type, json: object, path: Path): object => {
+  const parseRequest = (type: protobuf.Type, json: object, path: Path): object => {
     try {
       return fromJson(type, json);
     } catch (error) {
-      throw new SeedError(placeOf(path), error instanceof Error ? error.message : String(error));
+      throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
     }
   };
-  const subscription = ({ name, options, path }: Named, ownTopic?: string): SeedStep => {
-    const { topic, deadLetterPolicy, ...rest } = withExpirationPolicy(options, path, placeOf);
-    if (ownTopic !== undefined && topic !== undefined) {
-      throw new SeedError(placeOf(path), 'A subscription that is nested in a topic cannot set topic.');
+  const toSubscriptionStep = ({ name, options, path }: NamedItem, parentTopic?: string): SeedStep => {
+    const { topic, deadLetterPolicy, ...rest } = withExpirationPolicy(options, path, locate);
+    if (parentTopic !== undefined && topic !== undefined) {
+      throw new SeedError(locate(path), 'A subscription that is nested in a topic cannot set topic.');
     }
-    const of = ownTopic ?? optionalText(topic, [...path, 'topic'], placeOf);
-    if (of === undefined)
-      throw new SeedError(placeOf(path), 'topic is missing. Expected: the name of a topic.');
+    const topicName = parentTopic ?? readOptionalString(topic, [...path, 'topic'], locate);
+    if (topicName === undefined)
+      throw new SeedError(locate(path), 'topic is missing. Expected: the name of a topic.');
     const json = {
       ...rest,
-      name: full('subscriptions', name),
-      topic: full('topics', of),
-      ...(deadLetterPolicy !== undefined && { deadLetterPolicy: withFullTopic(deadLetterPolicy, full) }),
+      name: toFullName('subscriptions', name),
+      topic: toFullName('topics', topicName),
+      ...(deadLetterPolicy !== undefined && {
+        deadLetterPolicy: withFullTopic(deadLetterPolicy, toFullName),
+      }),
     };
-    const made = request(pubsubType('Subscription'), json, path);
-    return { at: placeOf(path), service: 'pubsub', rpc: 'CreateSubscription', request: made };
+    const parsedRequest = parseRequest(pubsubType('Subscription'), json, path);
+    return { at: locate(path), service: 'pubsub', rpc: 'CreateSubscription', request: parsedRequest };
   };
 
-  const topics = named(root['topics'], ['topics'], placeOf);
+  const topics = readNamedItems(root['topics'], ['topics'], locate);
   const steps: SeedStep[] = topics.map(({ name, options, path }) => {
     const { subscriptions: _, ...topic } = options;
-    const made = request(pubsubType('Topic'), { ...topic, name: full('topics', name) }, path);
-    return { at: placeOf(path), service: 'pubsub', rpc: 'CreateTopic', request: made };
+    const parsedRequest = parseRequest(
+      pubsubType('Topic'),
+      { ...topic, name: toFullName('topics', name) },
+      path,
+    );
+    return { at: locate(path), service: 'pubsub', rpc: 'CreateTopic', request: parsedRequest };
   });
   for (const { name, options, path } of topics) {
-    const own = named(options['subscriptions'], [...path, 'subscriptions'], placeOf);
-    steps.push(...own.map((each) => subscription(each, name)));
+    const nestedSubscriptions = readNamedItems(options['subscriptions'], [...path, 'subscriptions'], locate);
+    steps.push(...nestedSubscriptions.map((each) => toSubscriptionStep(each, name)));
   }
   steps.push(
-    ...named(root['subscriptions'], ['subscriptions'], placeOf).map((each) => subscription(each)),
-    ...named(root['queues'], ['queues'], placeOf).map(({ name, options, path }): SeedStep => {
-      const queue = { ...options, name: full(`locations/${location}/queues`, name) };
-      const parent = queue.name.replace(/\/queues\/[^/]*$/, '');
-      const made = request(tasksType('CreateQueueRequest'), { parent, queue }, path);
-      return { at: placeOf(path), service: 'tasks', rpc: 'CreateQueue', request: made };
-    }),
-    ...named(objectAt(firestore['documents'] ?? {}, DOCUMENTS, placeOf), DOCUMENTS, placeOf).map(
-      (each): SeedStep => {
-        const at = placeOf(each.path);
-        return { at, service: 'firestore', rpc: 'Commit', request: writeOf(each, project, at) };
-      },
+    ...readNamedItems(root['subscriptions'], ['subscriptions'], locate).map((each) =>
+      toSubscriptionStep(each),
     ),
+    ...readNamedItems(root['queues'], ['queues'], locate).map(({ name, options, path }): SeedStep => {
+      const queue = { ...options, name: toFullName(`locations/${location}/queues`, name) };
+      const parent = queue.name.replace(/\/queues\/[^/]*$/, '');
+      const parsedRequest = parseRequest(tasksType('CreateQueueRequest'), { parent, queue }, path);
+      return { at: locate(path), service: 'tasks', rpc: 'CreateQueue', request: parsedRequest };
+    }),
+    ...readNamedItems(
+      readObject(firestore['documents'] ?? {}, DOCUMENTS_PATH, locate),
+      DOCUMENTS_PATH,
+      locate,
+    ).map((each): SeedStep => {
+      const at = locate(each.path);
+      return { at, service: 'firestore', rpc: 'Commit', request: toCommitRequest(each, project, at) };
+    }),
   );
   return {
     project,
-    ttl: ttlOf(firestore['ttl'], placeOf),
-    triggers: triggersOf(firestore['triggers'], placeOf),
-    indexes: indexesOf(firestore, placeOf),
+    ttl: ttlOf(firestore['ttl'], locate),
+    triggers: triggersOf(firestore['triggers'], locate),
+    indexes: indexesOf(firestore, locate),
     steps,
-    in: (other) => seedFrom({ ...description, project: other }, placeOf),
+    in: (otherProject) => seedFrom({ ...description, project: otherProject }, locate),
   };
 }
 
-function projectIn({ project }: Options, placeOf: PlaceOf): string {
-  const given = optionalText(project, ['project'], placeOf) ?? DEFAULT_PROJECT;
+function readProject({ project }: Options, locate: Locate): string {
+  const projectId = readOptionalString(project, ['project'], locate) ?? DEFAULT_PROJECT;
   try {
-    return projectOf(given, 'it');
+    return projectOf(projectId, 'it');
   } catch (error) {
-    throw new SeedError(placeOf(['project']), error instanceof Error ? error.message : String(error));
+    throw new SeedError(locate(['project']), error instanceof Error ? error.message : String(error));
   }
 }
 
-function withFullTopic(policy: unknown, full: (kind: string, name: string) => string): unknown {
+function withFullTopic(policy: unknown, toFullName: (kind: string, name: string) => string): unknown {
   if (typeof policy !== 'object' || policy === null || !('deadLetterTopic' in policy)) return policy;
   const { deadLetterTopic: topic } = policy;
-  return typeof topic === 'string' ? { ...policy, deadLetterTopic: full('topics', topic) } : policy;
+  return typeof topic === 'string' ? { ...policy, deadLetterTopic: toFullName('topics', topic) } : policy;
 }
 
-function indexesOf({ indexes, fieldOverrides }: Options, placeOf: PlaceOf): object | undefined {
+function indexesOf({ indexes, fieldOverrides }: Options, locate: Locate): object | undefined {
   if (indexes === undefined && fieldOverrides === undefined) return undefined;
   const definitions = { indexes: indexes ?? [], fieldOverrides: fieldOverrides ?? [] };
   try {
     parseDefinitions(definitions, 'firestore');
   } catch (error) {
     const path = ['firestore', indexes === undefined ? 'fieldOverrides' : 'indexes'];
-    throw new SeedError(placeOf(path), error instanceof Error ? error.message : String(error));
+    throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
   }
   return definitions;
 }
 
-function triggersOf(value: unknown, placeOf: PlaceOf): readonly Trigger[] {
-  return Object.entries(objectAt(value ?? {}, ['firestore', 'triggers'], placeOf)).map(
+function triggersOf(value: unknown, locate: Locate): readonly Trigger[] {
+  return Object.entries(readObject(value ?? {}, ['firestore', 'triggers'], locate)).map(
     ([collection, url]) => {
       const path = ['firestore', 'triggers', collection];
-      const trigger = { collection, url: optionalText(url, path, placeOf) ?? '' };
+      const trigger = { collection, url: readOptionalString(url, path, locate) ?? '' };
       try {
         checkTriggers([trigger]);
       } catch (error) {
-        throw new SeedError(placeOf(path), error instanceof Error ? error.message : String(error));
+        throw new SeedError(locate(path), error instanceof Error ? error.message : String(error));
       }
       return trigger;
     },
   );
 }
 
-function ttlOf(value: unknown, placeOf: PlaceOf): readonly TtlPolicy[] {
-  return Object.entries(objectAt(value ?? {}, ['firestore', 'ttl'], placeOf)).map(
+function ttlOf(value: unknown, locate: Locate): readonly TtlPolicy[] {
+  return Object.entries(readObject(value ?? {}, ['firestore', 'ttl'], locate)).map(
     ([collectionGroup, field]) => {
       const path = ['firestore', 'ttl', collectionGroup];
-      const text = optionalText(field, path, placeOf);
+      const text = readOptionalString(field, path, locate);
       if (text === undefined)
-        throw new SeedError(placeOf(path), 'The TTL field is missing. Expected: a field name.');
+        throw new SeedError(locate(path), 'The TTL field is missing. Expected: a field name.');
       return { collectionGroup, field: text };
     },
   );

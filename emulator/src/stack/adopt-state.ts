@@ -20,29 +20,31 @@ export function adoptState(
   // Leave any other value to the server, which rejects it and reports the location.
   if (!Array.isArray(subscriptions)) return saved;
 
-  const moved = new Map(
-    Object.entries(saved.functions ?? {}).flatMap(([name, before]) => {
+  const newEndpoints = new Map(
+    Object.entries(saved.functions ?? {}).flatMap(([name, savedUrl]) => {
       const url = urls[name];
-      return url === undefined ? [] : [[pushEndpoint(before), pushEndpoint(url)] as const];
+      return url === undefined ? [] : [[pushEndpoint(savedUrl), pushEndpoint(url)] as const];
     }),
   );
   const repoint = (endpoint: string): string => {
     const url = URL.parse(endpoint);
     return url?.pathname === DESK_PATH
       ? `${control}${DESK_PATH}${url.search}`
-      : (moved.get(endpoint) ?? endpoint);
+      : (newEndpoints.get(endpoint) ?? endpoint);
   };
-  const own = new Set(topology.subscriptions.map(({ name }) => subscriptionName(topology.project, name)));
-  const adopt = (each: unknown): unknown => {
+  const topologySubscriptions = new Set(
+    topology.subscriptions.map(({ name }) => subscriptionName(topology.project, name)),
+  );
+  const adaptSubscription = (each: unknown): unknown => {
     if (!isObject(each)) return each;
     const { name, pushConfig } = each;
     const endpoint = isObject(pushConfig) ? pushConfig['pushEndpoint'] : undefined;
     return {
       ...each,
-      ...(own.has(String(name)) && NEVER_EXPIRES),
+      ...(topologySubscriptions.has(String(name)) && NEVER_EXPIRES),
       ...(isObject(pushConfig) &&
         typeof endpoint === 'string' && { pushConfig: { ...pushConfig, pushEndpoint: repoint(endpoint) } }),
     };
   };
-  return { ...saved, pubsub: { ...pubsub, subscriptions: subscriptions.map(adopt) } };
+  return { ...saved, pubsub: { ...pubsub, subscriptions: subscriptions.map(adaptSubscription) } };
 }

@@ -10,23 +10,23 @@ import { subscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 'node:http';
 import { enableCompileCache, flushCompileCache, registerHooks } from 'node:module';
 import { Server } from 'node:net';
-import { refusedForeign } from '../web-guard.ts';
+import { rejectIfCrossSite } from '../web-guard.ts';
 import { dateAt, programClock, readStackTime } from './program-clock.ts';
 
 /**
  * The compile cache is flushed this long after listening, when all modules are loaded. A flush at exit would not happen
  * if the process is killed.
  */
-const FLUSH_MS = 1_000;
+const FLUSH_DELAY_MS = 1_000;
 
 enableCompileCache();
 
 /** How often this process reports to the stack that it is still loading. */
-const REPORT_EVERY_MS = 200;
+const REPORT_INTERVAL_MS = 200;
 let reportedMs = 0;
-const loading = registerHooks({
+const loadingHooks = registerHooks({
   resolve(specifier, context, next) {
-    if (performance.now() - reportedMs > REPORT_EVERY_MS) {
+    if (performance.now() - reportedMs > REPORT_INTERVAL_MS) {
       reportedMs = performance.now();
       process.send?.('loading');
     }
@@ -39,13 +39,14 @@ const listen = Reflect.get(Server.prototype, 'listen') as (...args: unknown[]) =
 Reflect.set(Server.prototype, 'listen', function onLoopback(this: Server, ...args: unknown[]): unknown {
   const [port, host] = args;
   const isPort = typeof port === 'number' || (typeof port === 'string' && /^\d+$/.test(port));
-  setTimeout(flushCompileCache, FLUSH_MS).unref();
-  loading.deregister();
+  setTimeout(flushCompileCache, FLUSH_DELAY_MS).unref();
+  loadingHooks.deregister();
   // By default, Node closes an idle connection after 5 s and advertises that. With 0, it waits for the stack to close
   // the connection.
   if (this instanceof HttpServer) this.keepAliveTimeout = 0;
-  const local = isPort && typeof host !== 'string' ? [Number(port), '127.0.0.1', ...args.slice(1)] : args;
-  return Reflect.apply(listen, this, local);
+  const loopbackArgs =
+    isPort && typeof host !== 'string' ? [Number(port), '127.0.0.1', ...args.slice(1)] : args;
+  return Reflect.apply(listen, this, loopbackArgs);
 });
 
 // Reject requests from web pages, which could otherwise deliver messages or start sweeps. These ports are as exposed as
@@ -59,8 +60,8 @@ Reflect.set(
     const isRequest = event === 'request' || event === 'checkContinue' || event === 'checkExpectation';
     if (!isRequest) return Reflect.apply(emit, this, [event, ...args]);
     const [request, response] = args as [IncomingMessage, ServerResponse];
-    if (refusedForeign(request, response)) return true;
-    void atStackTime(request, response, () => Reflect.apply(emit, this, [event, ...args]));
+    if (rejectIfCrossSite(request, response)) return true;
+    void handleAfterClockSync(request, response, () => Reflect.apply(emit, this, [event, ...args]));
     return true;
   },
 );
@@ -80,10 +81,10 @@ if (clock !== undefined) globalThis.Date = dateAt(() => clock.now() ?? machineNo
  * Runs the handler after syncing with the stack's clock. If the sync fails, responds with 503 so that the sender
  * retries.
  */
-async function atStackTime(
+async function handleAfterClockSync(
   request: IncomingMessage,
   response: ServerResponse,
-  begin: () => void,
+  runHandler: () => void,
 ): Promise<void> {
   try {
     await clock?.sync();
@@ -95,24 +96,24 @@ async function atStackTime(
   }
   // If the sender has disconnected in the meantime, a handler that starts reading now would wait forever.
   if (request.destroyed) response.end();
-  else begin();
+  else runHandler();
 }
 
-const open = new Set<ServerResponse>();
+const openResponses = new Set<ServerResponse>();
 
 subscribe('http.server.request.start', (message) => {
   const { response } = message as Readonly<{ response: ServerResponse }>;
   const end = Reflect.get(response, 'end') as (...args: unknown[]) => unknown;
-  open.add(response);
+  openResponses.add(response);
   // Wrap `end` instead of listening for an event, because the event does not fire if the sender has disconnected.
   Reflect.set(response, 'end', (...args: unknown[]): unknown => {
-    open.delete(response);
+    openResponses.delete(response);
     return Reflect.apply(end, response, args);
   });
 });
 
 process.on('message', (message) => {
-  if (message === 'inFlight') process.send?.(open.size);
+  if (message === 'inFlight') process.send?.(openResponses.size);
 });
 process.on('disconnect', () => process.exit(0));
 process.channel?.unref();

@@ -8,7 +8,7 @@ import { test, type TestContext } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
 import { freePort } from '../free-ports.ts';
 import { until } from '../until.ts';
-import { type Child, child, type ChildOptions, listens } from './child.ts';
+import { type Child, createChild, type ChildOptions, isPortListening } from './child.ts';
 import { folder, freeBase } from './cli-fixture.ts';
 
 type Clock = Required<ChildOptions>['clock'];
@@ -28,7 +28,7 @@ async function program(
   const lines: string[] = [];
   const log = (line: string): void => void lines.push(line);
   const options: ChildOptions = { name: 'slow', args: [file('main.mjs')], env: {}, port, log, limits };
-  const started = child({ ...options, ...(clock && { clock: clock(lines, file) }) });
+  const started = createChild({ ...options, ...(clock && { clock: clock(lines, file) }) });
   t.after(() => started.kill());
   return { started, port, lines };
 }
@@ -120,7 +120,7 @@ test('listens detects an open port even if this process stalls past the timeout'
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.after(() => server.close());
-  const answer = listens((server.address() as AddressInfo).port, '127.0.0.1', 50);
+  const answer = isPortListening((server.address() as AddressInfo).port, '127.0.0.1', 50);
   // Block this process while the OS completes the connection.
   process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300));
   assert.equal(await answer, true);
@@ -167,7 +167,7 @@ test('Ctrl-C reaches the program that starts the toolkit but does not kill its c
   starter.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));
   const ended = once(starter, 'close');
   // The servers listen first, the functions some seconds later.
-  await until(() => listens(base), 'the servers listen');
+  await until(() => isPortListening(base), 'the servers listen');
   const isUp = (): boolean => starter.exitCode === null && starter.signalCode === null;
   for (let times = 0; times < 3 && isUp(); times += 1) {
     try {

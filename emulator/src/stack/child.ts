@@ -54,35 +54,43 @@ export const PROGRAM_PRELOAD = fileURLToPath(
 const FLAGS = [...PROGRAM_FLAGS, '--max-semi-space-size=16', '--import', PROGRAM_PRELOAD];
 const LIMITS: Required<ChildOptions>['limits'] = { silenceMs: 60_000, totalMs: 600_000 };
 const CLOCK: Required<ChildOptions>['clock'] = { now: () => performance.now(), pause: (ms) => wait(ms) };
-const LOOK_EVERY_MS = 25;
+const POLL_INTERVAL_MS = 25;
 const GRACE_MS = 3_000;
-const RESTART_MS = 500;
+const RESTART_DELAY_MS = 500;
 /**
  * A child leaves the terminal's process group between fork and exec, so a Ctrl-C meant for the stack can kill it just
  * before that. A child that SIGINT kills during startup is relaunched up to this many times.
  */
-const RELAUNCHES = 3;
+const MAX_RELAUNCHES = 3;
 /** The maximum wait for an exited child's remaining output, because another process may keep its pipes open. */
-const LAST_WORDS_MS = 5_000;
+const OUTPUT_DRAIN_TIMEOUT_MS = 5_000;
 /** A process that does not respond within this time counts as busy. */
-const ANSWER_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 /** The environment variables that a child inherits. None of them can point it at a real project. */
-const INHERITED = ['PATH', 'HOME', 'TZ', 'LANG', 'TMPDIR', 'NODE_COMPILE_CACHE'];
+const INHERITED_VARIABLES = ['PATH', 'HOME', 'TZ', 'LANG', 'TMPDIR', 'NODE_COMPILE_CACHE'];
 
-export function child({ name, args, env, port, log, limits = LIMITS, clock = CLOCK }: ChildOptions): Child {
+export function createChild({
+  name,
+  args,
+  env,
+  port,
+  log,
+  limits = LIMITS,
+  clock = CLOCK,
+}: ChildOptions): Child {
   let running: ChildProcess | undefined;
   /** Resolves when all output of the most recently started process has been read. */
-  let silent: Promise<unknown> = Promise.resolve();
-  let wanted = false;
+  let outputClosed: Promise<unknown> = Promise.resolve();
+  let shouldRestart = false;
   let lines: string[] = [];
   /** A progress counter: the number of loading reports and output lines. */
-  let steps = 0;
+  let progressCount = 0;
 
   const launch = (): ChildProcess => {
-    const inherited = INHERITED.flatMap((key) =>
+    const inherited = INHERITED_VARIABLES.flatMap((key) =>
       process.env[key] === undefined ? [] : [[key, process.env[key]]],
     );
-    const started = spawn(process.execPath, [...FLAGS, ...args], {
+    const childProcess = spawn(process.execPath, [...FLAGS, ...args], {
       env: { ...Object.fromEntries(inherited), ...env },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       // Keep Ctrl-C from reaching the child. The stack stops its children itself, and would otherwise see them exit
@@ -90,74 +98,81 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
       detached: true,
     });
     lines = [];
-    const keep = (line: string): void => {
+    const recordLine = (line: string): void => {
       lines = [...lines.slice(-19), line];
-      steps += 1;
+      progressCount += 1;
       log(`[${name}] ${line}`);
     };
-    started.on('message', (message) => {
-      if (message === 'loading') steps += 1;
+    childProcess.on('message', (message) => {
+      if (message === 'loading') progressCount += 1;
     });
-    for (const stream of [started.stdout, started.stderr]) readLines(stream, keep);
-    silent = new Promise((resolve) => started.once('close', resolve));
-    started.once('exit', (code, signal) => {
-      if (running === started) running = undefined;
-      if (!wanted) return;
+    for (const stream of [childProcess.stdout, childProcess.stderr]) readLines(stream, recordLine);
+    outputClosed = new Promise((resolve) => childProcess.once('close', resolve));
+    childProcess.once('exit', (code, signal) => {
+      if (running === childProcess) running = undefined;
+      if (!shouldRestart) return;
       log(`[${name}] exited unexpectedly (${signal ?? `exit code ${code}`}) and is restarting`);
       setTimeout(() => {
-        if (wanted && running === undefined) running = launch();
-      }, RESTART_MS);
+        if (shouldRestart && running === undefined) running = launch();
+      }, RESTART_DELAY_MS);
     });
-    return started;
+    return childProcess;
   };
   const end = async (signal: NodeJS.Signals): Promise<void> => {
-    wanted = false;
-    const ending = running;
-    if (ending === undefined || ending.exitCode !== null || ending.signalCode !== null) return;
-    const gone = new Promise((resolve) => ending.once('exit', resolve));
-    ending.kill(signal);
-    const late = setTimeout(() => ending.kill('SIGKILL'), GRACE_MS);
-    await gone;
-    clearTimeout(late);
+    shouldRestart = false;
+    const stoppingProcess = running;
+    if (
+      stoppingProcess === undefined ||
+      stoppingProcess.exitCode !== null ||
+      stoppingProcess.signalCode !== null
+    )
+      return;
+    const exited = new Promise((resolve) => stoppingProcess.once('exit', resolve));
+    stoppingProcess.kill(signal);
+    const timeoutTimer = setTimeout(() => stoppingProcess.kill('SIGKILL'), GRACE_MS);
+    await exited;
+    clearTimeout(timeoutTimer);
   };
 
   return {
     async start() {
-      let started = running ?? launch();
-      running = started;
+      let childProcess = running ?? launch();
+      running = childProcess;
       let relaunches = 0;
-      let [seen, silentMs, totalMs] = [steps, 0, 0];
-      for (let last = clock.now(); silentMs < limits.silenceMs && totalMs < limits.totalMs; ) {
-        if (started.signalCode === 'SIGINT' && relaunches < RELAUNCHES) {
+      let [lastProgressCount, stalledMs, totalMs] = [progressCount, 0, 0];
+      for (let last = clock.now(); stalledMs < limits.silenceMs && totalMs < limits.totalMs; ) {
+        if (childProcess.signalCode === 'SIGINT' && relaunches < MAX_RELAUNCHES) {
           relaunches += 1;
-          started = launch();
-          running = started;
+          childProcess = launch();
+          running = childProcess;
         }
-        if (started.exitCode !== null || started.signalCode !== null) {
-          await Promise.race([silent, wait(LAST_WORDS_MS, undefined, { ref: false })]);
-          const how =
-            started.signalCode === null ? `exit code ${started.exitCode}` : `ended by ${started.signalCode}`;
-          throw new Error(`${name} did not start (${how}): ${lastWords(lines)}`);
+        if (childProcess.exitCode !== null || childProcess.signalCode !== null) {
+          await Promise.race([outputClosed, wait(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })]);
+          const exitReason =
+            childProcess.signalCode === null
+              ? `exit code ${childProcess.exitCode}`
+              : `ended by ${childProcess.signalCode}`;
+          throw new Error(`${name} did not start (${exitReason}): ${lastOutput(lines)}`);
         }
-        if (await listens(port)) {
-          wanted = true;
+        if (await isPortListening(port)) {
+          shouldRestart = true;
           return;
         }
-        await clock.pause(LOOK_EVERY_MS);
+        await clock.pause(POLL_INTERVAL_MS);
         const now = clock.now();
         // Cap the elapsed time, so that a suspended machine does not count against the child.
-        const passedMs = Math.min(now - last, 10 * LOOK_EVERY_MS);
+        const passedMs = Math.min(now - last, 10 * POLL_INTERVAL_MS);
         last = now;
         totalMs += passedMs;
-        silentMs = steps === seen ? silentMs + passedMs : 0;
-        seen = steps;
+        stalledMs = progressCount === lastProgressCount ? stalledMs + passedMs : 0;
+        lastProgressCount = progressCount;
       }
       await end('SIGKILL');
-      const why =
-        silentMs < limits.silenceMs
+      const timeoutReason =
+        stalledMs < limits.silenceMs
           ? ` within ${limits.totalMs / 1_000} s`
           : `: it reported nothing for ${limits.silenceMs / 1_000} s`;
-      throw new Error(`${name} did not listen on port ${port}${why}: ${lastWords(lines)}`);
+      throw new Error(`${name} did not listen on port ${port}${timeoutReason}: ${lastOutput(lines)}`);
     },
     kill: () => end('SIGKILL'),
     stop: () => end('SIGTERM'),
@@ -166,25 +181,25 @@ export function child({ name, args, env, port, log, limits = LIMITS, clock = CLO
 }
 
 /** Asks the process for its number of unfinished requests, which child-preload.ts counts. */
-function inFlight(asked: ChildProcess): Promise<number> {
+function inFlight(target: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
-    const answer = (count: number): void => {
-      clearTimeout(late);
-      asked.off('message', counted).off('exit', gone);
+    const finish = (count: number): void => {
+      clearTimeout(timeoutTimer);
+      target.off('message', onMessage).off('exit', onExit);
       resolve(count);
     };
-    const counted = (message: unknown): void => {
-      if (typeof message === 'number') answer(message);
+    const onMessage = (message: unknown): void => {
+      if (typeof message === 'number') finish(message);
     };
-    const gone = (): void => answer(0);
-    const late = setTimeout(() => answer(Number.NaN), ANSWER_MS);
-    asked.on('message', counted).once('exit', gone);
+    const onExit = (): void => finish(0);
+    const timeoutTimer = setTimeout(() => finish(Number.NaN), RESPONSE_TIMEOUT_MS);
+    target.on('message', onMessage).once('exit', onExit);
     // Sending fails if the process has just exited. The exit listener resolves the promise in that case.
-    asked.send('inFlight', () => undefined);
+    target.send('inFlight', () => undefined);
   });
 }
 
-const lastWords = (lines: readonly string[]): string => lines.slice(-6).join(' | ') || 'no output';
+const lastOutput = (lines: readonly string[]): string => lines.slice(-6).join(' | ') || 'no output';
 
 function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: string) => void): void {
   let rest = '';
@@ -199,16 +214,16 @@ function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: string) 
  * Whether a local port accepts connections. Returns false if the connection is neither accepted nor refused within two
  * seconds.
  */
-export function listens(port: number, host = '127.0.0.1', timeoutMs = 2_000): Promise<boolean> {
+export function isPortListening(port: number, host = '127.0.0.1', timeoutMs = 2_000): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ port, host, timeout: timeoutMs });
-    const answer = (yes: boolean) => (): void => {
+    const resolveWith = (isListening: boolean) => (): void => {
       socket.destroy();
-      resolve(yes);
+      resolve(isListening);
     };
-    socket.once('connect', answer(true)).once('error', answer(false));
+    socket.once('connect', resolveWith(true)).once('error', resolveWith(false));
     // After a stall, the timeout fires before the socket's pending events. Wait for those, which arrive in the same
     // turn.
-    socket.once('timeout', () => setImmediate(answer(false)));
+    socket.once('timeout', () => setImmediate(resolveWith(false)));
   });
 }

@@ -1,8 +1,8 @@
 /** The command and environment of each process: the variables of a deployed instance, with local addresses. */
 import { functionsFramework, programPath } from '../assets.ts';
 import type { DerivedFunction, Topology } from '../config-file/index.ts';
-import { type Child, child } from './child.ts';
-import { isTold } from './log-line.ts';
+import { type Child, createChild } from './child.ts';
+import { shouldShowLine } from './log-line.ts';
 import { type FunctionUrls, type LocalTopology, urlOfFunction } from './topology.ts';
 
 type Variables = Record<string, string>;
@@ -23,20 +23,20 @@ const FUNCTION_PREFIX = /^\[functions\] (?=\[[a-z0-9-]+\] )/;
 const portOf = (url: string): number => Number(new URL(url).port);
 
 /** One function on functions-framework, as a deployed instance runs it. */
-export function functionChild(each: DerivedFunction, settings: ChildSettings): Child {
-  const port = portOf(urlOfFunction(each.name, settings.urls.functions));
-  return child({
-    name: each.name,
+export function functionChild(derivedFunction: DerivedFunction, settings: ChildSettings): Child {
+  const port = portOf(urlOfFunction(derivedFunction.name, settings.urls.functions));
+  return createChild({
+    name: derivedFunction.name,
     port,
     log: filteredLog(settings),
     args: [
       functionsFramework(),
-      `--target=${each.kind}`,
+      `--target=${derivedFunction.kind}`,
       `--source=${programPath('singleFunction')}`,
       `--port=${port}`,
       '--signature-type=http',
     ],
-    env: { ...processVariables(settings), ...functionVariables(each, settings) },
+    env: { ...processVariables(settings), ...functionVariables(derivedFunction, settings) },
   });
 }
 
@@ -46,7 +46,7 @@ export function hostChild(settings: ChildSettings): Child {
   const ports = functions.map(({ name }) => portOf(urlOfFunction(name, settings.urls.functions)));
   const environments = functions.map((each) => [each.name, functionVariables(each, settings)]);
   const log = filteredLog(settings);
-  return child({
+  return createChild({
     name: 'functions',
     port: ports.at(-1) ?? 0,
     log: (line) => log(line.replace(FUNCTION_PREFIX, '')),
@@ -63,7 +63,7 @@ export function hostChild(settings: ChildSettings): Child {
 }
 
 export function republisherChild(republisher: Republisher, settings: ChildSettings): Child {
-  return child({
+  return createChild({
     name: 'republisher',
     port: portOf(settings.urls.republisher),
     log: settings.log,
@@ -79,14 +79,14 @@ const processVariables = ({ outcomes }: ChildSettings): Variables => ({
 });
 
 function filteredLog({ topology, log }: ChildSettings): ChildSettings['log'] {
-  const verbose = topology.functions.filter(({ variables }) => variables['LOG_LEVEL'] === 'debug');
+  const debugFunctions = topology.functions.filter(({ variables }) => variables['LOG_LEVEL'] === 'debug');
   return (line) => {
-    if (isTold(line) || verbose.some(({ name }) => line.startsWith(`[${name}] `))) log(line);
+    if (shouldShowLine(line) || debugFunctions.some(({ name }) => line.startsWith(`[${name}] `))) log(line);
   };
 }
 
-export function functionVariables(each: DerivedFunction, settings: ChildSettings): Variables {
-  const { name, kind, module, variables } = each;
+export function functionVariables(derivedFunction: DerivedFunction, settings: ChildSettings): Variables {
+  const { name, kind, module, variables } = derivedFunction;
   return {
     ...variables,
     FUNCTION_TARGET: kind,

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { assertFree } from '../edge/grpc-server.ts';
 import { reserve } from '../free-ports.ts';
 import { until } from '../until.ts';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 
 export const CLI = fileURLToPath(new URL('../cli.ts', import.meta.url));
 
@@ -81,7 +81,7 @@ export async function allFree(ports: readonly number[]): Promise<void> {
   let open: readonly number[] = ports;
   await until(
     async () => {
-      const answers = await Promise.all(ports.map((port) => listens(port)));
+      const answers = await Promise.all(ports.map((port) => isPortListening(port)));
       open = ports.filter((_, index) => answers[index]);
       return open.length === 0;
     },

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { childrensCpuMillisecondsDuring } from '../spent.ts';
 import { until } from '../until.ts';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 import { allFree, CLI, folder, freeBase, portsIn, ready, run } from './cli-fixture.ts';
 import type { ToolkitAddresses } from './toolkit.ts';
 
@@ -72,7 +72,7 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGKILL'] as const) {
     const addresses = await ready<ToolkitAddresses>(stack);
     const ports = portsIn(addresses);
     assert.deepEqual(
-      await Promise.all(ports.map((port) => listens(port))),
+      await Promise.all(ports.map((port) => isPortListening(port))),
       ports.map(() => true),
     );
     stack.process.kill(signal);
@@ -89,7 +89,7 @@ test('SIGTERM during startup stops the CLI and all its child processes', async (
   const stack = run(t, ['--toolkit', '--json', '--port-base', String(base), '--sagas', sagas]);
   const ports = Array.from({ length: 10 }, (_, index) => base + index);
   // The servers listen first, the functions some seconds later.
-  await until(() => listens(base), 'the servers listen');
+  await until(() => isPortListening(base), 'the servers listen');
   stack.process.kill('SIGTERM');
   assert.equal(await stack.ended, 130);
   assert.equal(stack.out(), '');

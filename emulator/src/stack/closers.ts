@@ -13,21 +13,21 @@ export type Closers = Readonly<{
 }>;
 
 export function closers(): Closers {
-  const all: (() => Promise<void>)[] = [];
+  const closeFunctions: (() => Promise<void>)[] = [];
   let closing: Promise<void> | undefined;
   const closeAll = async (): Promise<void> => {
     const errors: unknown[] = [];
-    for (let next = all.pop(); next !== undefined; next = all.pop()) {
+    for (let next = closeFunctions.pop(); next !== undefined; next = closeFunctions.pop()) {
       await next().catch((error: unknown) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
   };
   return {
-    add: (close) => void all.push(close),
+    add: (close) => void closeFunctions.push(close),
     async started(part) {
-      const ready = await part;
-      all.push(() => ready.close());
-      return ready;
+      const resource = await part;
+      closeFunctions.push(() => resource.close());
+      return resource;
     },
     close() {
       closing ??= closeAll();

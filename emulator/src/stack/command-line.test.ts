@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { folder } from './cli-fixture.ts';
 import { readCommandLine } from './command-line.ts';
 import { OptionError } from './option.ts';
-import { planned } from './planned.ts';
+import { plannedAddresses } from './planned.ts';
 
 function refusal(args: readonly string[]): string {
   try {
-    planned(readCommandLine(args, {}));
+    plannedAddresses(readCommandLine(args, {}));
   } catch (error) {
     assert.ok(error instanceof OptionError, String(error));
     assert.equal(error.message.includes('\n'), false);

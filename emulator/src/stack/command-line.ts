@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { HELP, TOOLKIT_HELP } from './help.ts';
-import { pathOf, readFaults, readIndexes, readSeed, readState } from './input-files.ts';
-import { asOption, given, OptionError } from './option.ts';
+import { resolveUserPath, readFaults, readIndexes, readSeed, readState } from './input-files.ts';
+import { asOption, optionalField, OptionError } from './option.ts';
 import {
   DEFAULT_PORT_BASE,
   LISTENERS,
@@ -40,11 +40,11 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Parses the arguments and reads the files that they name. Throws an OptionError for invalid input. */
 export function readCommandLine(args: readonly string[], environment: Environment): CommandLine {
-  const end = args.indexOf('--');
-  const values = parse(end < 0 ? args : args.slice(0, end));
-  const command = end < 0 ? [] : args.slice(end + 1);
-  if (end >= 0 && command.length === 0) throw new OptionError('A command must follow "--".');
-  if (end >= 0 && values['print-env'])
+  const separatorIndex = args.indexOf('--');
+  const values = parse(separatorIndex < 0 ? args : args.slice(0, separatorIndex));
+  const command = separatorIndex < 0 ? [] : args.slice(separatorIndex + 1);
+  if (separatorIndex >= 0 && command.length === 0) throw new OptionError('A command must follow "--".');
+  if (separatorIndex >= 0 && values['print-env'])
     throw new OptionError('--print-env cannot be combined with a command.');
   const common = {
     help: values.toolkit ? TOOLKIT_HELP : HELP,
@@ -52,10 +52,10 @@ export function readCommandLine(args: readonly string[], environment: Environmen
     jsonLog: values['json-log'],
     quiet: values.quiet,
     command,
-    ...given('load', values.load),
-    ...given('faults', values.faults),
-    ...given('save', values.save),
-    ...given('writeEnv', values['write-env']),
+    ...optionalField('load', values.load),
+    ...optionalField('faults', values.faults),
+    ...optionalField('save', values.save),
+    ...optionalField('writeEnv', values['write-env']),
   };
   if (values.help || values.version) {
     const text = values.help ? 'help' : 'version';
@@ -114,8 +114,8 @@ function parse(args: readonly string[]) {
         version: flag,
       },
     });
-    const empty = Object.entries(values).find(([, value]) => value === '');
-    if (empty !== undefined) throw new Error(`--${empty[0]} is empty`);
+    const emptyOption = Object.entries(values).find(([, value]) => value === '');
+    if (emptyOption !== undefined) throw new Error(`--${emptyOption[0]} is empty`);
     return values;
   } catch (error) {
     const [line = ''] = (error instanceof Error ? error.message : String(error)).split(/\.(?:\s|$)|\n/);
@@ -126,23 +126,26 @@ function parse(args: readonly string[]) {
 }
 
 function stackOptions(values: Values, environment: Environment): StackOptions {
-  refuse(values, ['store', 'redis-url', 'postgres-url', 'sagas'], 'works only with npm start');
+  rejectOptions(values, ['store', 'redis-url', 'postgres-url', 'sagas'], 'works only with npm start');
   const flag = (['outbox-trigger', 'jobs', 'isolate'] as const).find((name) => values[name]);
   if (flag !== undefined) throw new OptionError(`--${flag} works only with npm start.`);
-  if (values.seed !== undefined) refuse(values, ['load'], 'cannot be combined with --seed');
+  if (values.seed !== undefined) rejectOptions(values, ['load'], 'cannot be combined with --seed');
   const { services: list, project } = values;
   const services = list === undefined ? undefined : servicesOf(list);
   return {
-    ...shared(values, environment, LISTENERS.length),
-    ...given('caller', callerOf(values.caller)),
-    ...given('services', services),
-    ...given('project', project === undefined ? undefined : asOption(() => projectOf(project, '--project'))),
-    ...given('seed', values.seed === undefined ? undefined : readSeed(values.seed)),
+    ...sharedOptions(values, environment, LISTENERS.length),
+    ...optionalField('caller', callerOf(values.caller)),
+    ...optionalField('services', services),
+    ...optionalField(
+      'project',
+      project === undefined ? undefined : asOption(() => projectOf(project, '--project')),
+    ),
+    ...optionalField('seed', values.seed === undefined ? undefined : readSeed(values.seed)),
   };
 }
 
 function toolkitOptions(values: Values, environment: Environment): ToolkitOptions {
-  refuse(
+  rejectOptions(
     values,
     ['services', 'project', 'seed', 'caller'],
     'does not work with npm start, which has its own topology',
@@ -153,39 +156,43 @@ function toolkitOptions(values: Values, environment: Environment): ToolkitOption
       `--store is ${JSON.stringify(store)}. Expected: one of firestore, redis, postgres.`,
     );
   }
-  if (store !== 'firestore') refuse(values, ['load', 'save'], `cannot be combined with --store ${store}`);
-  if (store !== 'redis') refuse(values, ['redis-url'], 'requires --store redis');
-  if (store !== 'postgres') refuse(values, ['postgres-url'], 'requires --store postgres');
-  if (values.jobs) refuse(values, ['load', 'save'], 'cannot be combined with --jobs');
+  if (store !== 'firestore')
+    rejectOptions(values, ['load', 'save'], `cannot be combined with --store ${store}`);
+  if (store !== 'redis') rejectOptions(values, ['redis-url'], 'requires --store redis');
+  if (store !== 'postgres') rejectOptions(values, ['postgres-url'], 'requires --store postgres');
+  if (values.jobs) rejectOptions(values, ['load', 'save'], 'cannot be combined with --jobs');
   return {
-    ...shared(values, environment, TOOLKIT_PORT_COUNT),
+    ...sharedOptions(values, environment, TOOLKIT_PORT_COUNT),
     store,
     outboxTrigger: values['outbox-trigger'],
     outcomes: true,
     keepDeadLetters: true,
     jobs: values.jobs,
     isolate: values.isolate,
-    ...given('redisUrl', redisUrl),
-    ...given('postgresUrl', postgresUrl),
-    ...given('sagas', values.sagas === undefined ? undefined : sagasIn(pathOf(values.sagas))),
+    ...optionalField('redisUrl', redisUrl),
+    ...optionalField('postgresUrl', postgresUrl),
+    ...optionalField(
+      'sagas',
+      values.sagas === undefined ? undefined : requireSagasFile(resolveUserPath(values.sagas)),
+    ),
   };
 }
 
 /**
  * Checks that the file exists, because a crash of the `saga` function that loads it would give a less helpful error.
  */
-function sagasIn(path: string): string {
+function requireSagasFile(path: string): string {
   if (existsSync(path)) return path;
   throw new OptionError(
     `--sagas is ${JSON.stringify(path)}, which does not exist. Expected: the path of a file.`,
   );
 }
 
-function shared(values: Values, environment: Environment, count: number) {
+function sharedOptions(values: Values, environment: Environment, portCount: number) {
   const { official, external, indexes } = values;
   if (official && external) throw new OptionError('--external cannot be combined with --official.');
   if (official || external) {
-    refuse(
+    rejectOptions(
       values,
       ['load', 'save', 'caller'],
       `cannot be combined with ${official ? '--official' : '--external'}`,
@@ -196,12 +203,12 @@ function shared(values: Values, environment: Environment, count: number) {
       `--outbox-trigger cannot be combined with ${official ? '--official' : '--external'}.`,
     );
   }
-  const mode = INDEX_MODES.find((known) => known === indexes);
+  const mode = INDEX_MODES.find((candidate) => candidate === indexes);
   if (indexes !== undefined && mode === undefined) {
     throw new OptionError(`--indexes is ${JSON.stringify(indexes)}. Expected: ${INDEX_MODES.join(', ')}.`);
   }
   const definitions = values['index-file'] === undefined ? undefined : readIndexes(values['index-file']);
-  const base = portOf('port-base', values['port-base'], 65_536 - count) ?? DEFAULT_PORT_BASE;
+  const base = portOf('port-base', values['port-base'], 65_536 - portCount) ?? DEFAULT_PORT_BASE;
   const ports: PortOptions = Object.fromEntries(
     LISTENERS.flatMap((name) => {
       const port = portOf(`${name}-port`, values[`${name}-port`], 65_535);
@@ -211,15 +218,15 @@ function shared(values: Values, environment: Environment, count: number) {
   const portBase = base === 0 ? undefined : base;
   asOption(() => portsOf(ports, portBase));
   return {
-    ...given('portBase', portBase),
+    ...optionalField('portBase', portBase),
     ports,
     official,
     remoteTargets: values['remote-targets'],
     pushBackoff: values['push-backoff'],
     ...(external && { external: externalOf(environment) }),
-    indexes: { ...given('mode', mode), ...given('definitions', definitions) },
-    ...given('state', values.load === undefined ? undefined : readState(values.load)),
-    ...given('faults', values.faults === undefined ? undefined : readFaults(values.faults)),
+    indexes: { ...optionalField('mode', mode), ...optionalField('definitions', definitions) },
+    ...optionalField('state', values.load === undefined ? undefined : readState(values.load)),
+    ...optionalField('faults', values.faults === undefined ? undefined : readFaults(values.faults)),
   };
 }
 
@@ -242,7 +249,7 @@ function externalOf(environment: Environment): NonNullable<StackOptions['externa
 
 function servicesOf(list: string): readonly Service[] {
   return list.split(',').map((name) => {
-    const service = SERVICES.find((known) => known === name);
+    const service = SERVICES.find((candidate) => candidate === name);
     if (service !== undefined) return service;
     throw new OptionError(
       `--services is ${JSON.stringify(list)}. Expected: ${SERVICES.join(',')} or some of them.`,
@@ -250,16 +257,16 @@ function servicesOf(list: string): readonly Service[] {
   });
 }
 
-function portOf(name: string, text: string | undefined, highest: number): number | undefined {
+function portOf(name: string, text: string | undefined, maxPort: number): number | undefined {
   if (text === undefined) return undefined;
   const port = Number(text);
-  if (/^\d{1,5}$/.test(text) && (port === 0 || port >= 1_024) && port <= highest) return port;
+  if (/^\d{1,5}$/.test(text) && (port === 0 || port >= 1_024) && port <= maxPort) return port;
   throw new OptionError(
-    `--${name} is ${JSON.stringify(text)}. Expected: an integer from 1024 to ${highest}, or 0.`,
+    `--${name} is ${JSON.stringify(text)}. Expected: an integer from 1024 to ${maxPort}, or 0.`,
   );
 }
 
-function refuse(values: Values, names: readonly (keyof Values)[], reason: string): void {
-  const used = names.find((name) => values[name] !== undefined);
-  if (used !== undefined) throw new OptionError(`--${used} ${reason}.`);
+function rejectOptions(values: Values, names: readonly (keyof Values)[], reason: string): void {
+  const usedOption = names.find((name) => values[name] !== undefined);
+  if (usedOption !== undefined) throw new OptionError(`--${usedOption} ${reason}.`);
 }

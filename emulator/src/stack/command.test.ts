@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { until } from '../until.ts';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 import { allFree, folder, freeBase, portsIn, ready, run } from './cli-fixture.ts';
 import type { StackAddresses } from './stack-types.ts';
 
@@ -86,7 +86,7 @@ test('the CLI prints shell exports only for the selected services, matching --pr
     'CLOUDSDK_CORE_PROJECT',
   ]);
   assert.ok(stack.out().includes(`CLOUD_TASKS_EMULATOR_HOST=127.0.0.1:${port}\n`));
-  assert.equal(await listens(base), false, 'no Pub/Sub');
+  assert.equal(await isPortListening(base), false, 'no Pub/Sub');
   stack.process.kill('SIGINT');
   assert.equal(await stack.ended, 0);
   await allFree([port, base + 3]);

@@ -8,8 +8,8 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { MAX_BODY_BYTES, readBody } from '../edge/http.ts';
 import type { RestHandler } from '../edge/rest.ts';
-import type { RestAnswer } from '../edge/rest-error.ts';
-import { refusedForeign } from '../web-guard.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
+import { rejectIfCrossSite } from '../web-guard.ts';
 import type { Pages } from './desk.ts';
 
 export type Control = Readonly<{ url: string; close(): Promise<void> }>;
@@ -17,42 +17,45 @@ export type Control = Readonly<{ url: string; close(): Promise<void> }>;
 /** Parsing a state takes several times its size on the heap, and Node's default heap limit is 4 GB. */
 const MAX_STATE_BYTES = 1024 * 1024 * 1024;
 
-const ACCEPTED =
+const KNOWN_PATHS =
   '/state, /reset, /save, /load, /clock, /faults, /log, /healthz, /oidc/jwks, /v1/projects/…, /v2/projects/…';
 
 /**
- * Starts the control server. Each request goes to `handles` in order, and then to `read`, which maps GET paths to their
+ * Starts the control server. Each request goes to `handlers` in order, and then to `getRoutes`, which maps GET paths to their
  * responses. `GET /healthz` returns 200 once the server is listening. If the port is in use, throws an error that names
  * it.
  */
 export async function startControl(
   port: number,
-  handles: readonly RestHandler[],
-  read: Readonly<Record<string, () => unknown>>,
+  handlers: readonly RestHandler[],
+  getRoutes: Readonly<Record<string, () => unknown>>,
   pages?: Pages,
 ): Promise<Control> {
-  const readable: Readonly<Record<string, () => unknown>> = { '/healthz': () => ({ status: 'ok' }), ...read };
-  const answer = async (request: IncomingMessage): Promise<RestAnswer> => {
+  const allGetRoutes: Readonly<Record<string, () => unknown>> = {
+    '/healthz': () => ({ status: 'ok' }),
+    ...getRoutes,
+  };
+  const route = async (request: IncomingMessage): Promise<RestResponse> => {
     const method = request.method ?? 'GET';
     const [path = '/', query = ''] = (request.url ?? '/').split(/\?(.*)/, 2);
     const limit = path === '/load' ? MAX_STATE_BYTES : MAX_BODY_BYTES;
     const body = await readBody(request, limit);
-    if (body === undefined) return refusal(413, `The body is larger than ${limit} bytes.`);
-    for (const handle of handles) {
-      const answered = await handle(method, path, query, body);
-      if (answered !== undefined) return answered;
+    if (body === undefined) return errorResponse(413, `The body is larger than ${limit} bytes.`);
+    for (const handle of handlers) {
+      const result = await handle(method, path, query, body);
+      if (result !== undefined) return result;
     }
-    const readIt = Object.hasOwn(readable, path) ? readable[path] : undefined;
-    if (readIt === undefined) return refusal(404, `Unknown path ${path}. Expected: ${ACCEPTED}.`);
-    if (method !== 'GET') return refusal(405, `${path} does not support ${method}. Expected: GET.`);
-    return { status: 200, body: readIt() };
+    const getRoute = Object.hasOwn(allGetRoutes, path) ? allGetRoutes[path] : undefined;
+    if (getRoute === undefined) return errorResponse(404, `Unknown path ${path}. Expected: ${KNOWN_PATHS}.`);
+    if (method !== 'GET') return errorResponse(405, `${path} does not support ${method}. Expected: GET.`);
+    return { status: 200, body: getRoute() };
   };
   const server = createServer((request, response) => {
-    if (refusedForeign(request, response)) return;
+    if (rejectIfCrossSite(request, response)) return;
     const [path = '/'] = (request.url ?? '/').split('?', 1);
-    if (pages?.has(path)) return void answerPage(pages, request, response);
-    answer(request)
-      .catch((error: unknown) => refusal(500, error instanceof Error ? error.message : String(error)))
+    if (pages?.has(path)) return void servePage(pages, request, response);
+    route(request)
+      .catch((error: unknown) => errorResponse(500, error instanceof Error ? error.message : String(error)))
       .then(async ({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json' });
         if (body instanceof Readable) await pipeline(body, response);
@@ -85,7 +88,7 @@ export async function startControl(
 }
 
 /** Serves a Desk page. If that fails, responds with the error as plain text for the user to read. */
-async function answerPage(pages: Pages, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function servePage(pages: Pages, request: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     const body = await readBody(request, MAX_BODY_BYTES);
     if (body === undefined) response.writeHead(413).end(`The body is larger than ${MAX_BODY_BYTES} bytes.\n`);
@@ -100,4 +103,4 @@ async function answerPage(pages: Pages, request: IncomingMessage, response: Serv
   }
 }
 
-const refusal = (status: number, error: string): RestAnswer => ({ status, body: { error } });
+const errorResponse = (status: number, error: string): RestResponse => ({ status, body: { error } });

@@ -7,19 +7,19 @@
  * `POST /deployment/failures` records the error of a subscriber's delivery.
  */
 import type { Duration, Subscription } from '../pubsub/wire.ts';
-import { type Child, listens } from './child.ts';
+import { type Child, isPortListening } from './child.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import type { describeToolkit } from './description.ts';
 import { handlerFailures } from './handler-failures.ts';
 import type { Looks } from './looks.ts';
-import type { Sweeping } from './sweeping.ts';
+import type { SweepScheduler } from './sweeping.ts';
 import type { Samples } from './traffic-samples.ts';
 
 export type DeploymentPorts = Readonly<{
   description: ReturnType<typeof describeToolkit>;
   looks: Looks;
   now(): number;
-  sweeps: Sweeping;
+  sweeps: SweepScheduler;
   republisher: Child | undefined;
   samples: Samples;
 }>;
@@ -30,22 +30,22 @@ type Readers = Readonly<Record<string, (name: string) => object | undefined>>;
 export function deploymentApi(ports: DeploymentPorts): RestHandler {
   const { description, sweeps, republisher } = ports;
   let isServing = true;
-  const serve = async (wanted: boolean): Promise<void> => {
-    if (wanted === isServing) return;
-    isServing = wanted;
-    await (wanted ? republisher?.start() : republisher?.stop());
+  const setRepublisherServing = async (shouldServe: boolean): Promise<void> => {
+    if (shouldServe === isServing) return;
+    isServing = shouldServe;
+    await (shouldServe ? republisher?.start() : republisher?.stop());
   };
-  const switches = new Map<string, () => unknown>([
+  const actions = new Map<string, () => unknown>([
     ['sweep:pause', () => sweeps.setPaused(true)],
     ['sweep:resume', () => sweeps.setPaused(false)],
-    ['republisher:disable', () => serve(false)],
-    ['republisher:enable', () => serve(true)],
+    ['republisher:disable', () => setRepublisherServing(false)],
+    ['republisher:enable', () => setRepublisherServing(true)],
   ]);
   const failures = handlerFailures(ports.looks.pubsub);
   const readers = new Map<string, (name: string) => unknown>(
     Object.entries({
-      ...ofPubsub(ports),
-      ...ofPrograms(ports),
+      ...pubsubReaders(ports),
+      ...programReaders(ports),
       failures: (consumer: string) => ({
         messages: failures.of(consumer, subscriptionsOf(description, consumer)),
       }),
@@ -62,18 +62,18 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
     if (kind === undefined) return undefined;
     if (method === 'POST' && kind === 'failures') {
       const expected = 'Expected: JSON with the strings consumer, messageId, code and error.';
-      return failures.add(request) ? { status: 200, body: { done: kind } } : refusal(400, expected);
+      return failures.add(request) ? { status: 200, body: { done: kind } } : errorResponse(400, expected);
     }
     if (method === 'POST') {
-      if (!switches.has(kind))
-        return refusal(404, `Unknown action ${kind}. Expected: ${[...switches.keys()].join(', ')}.`);
-      await switches.get(kind)?.();
+      if (!actions.has(kind))
+        return errorResponse(404, `Unknown action ${kind}. Expected: ${[...actions.keys()].join(', ')}.`);
+      await actions.get(kind)?.();
       return { status: 200, body: { done: kind } };
     }
-    if (!readers.has(kind)) return refusal(501, 'The local stack does not report this.');
+    if (!readers.has(kind)) return errorResponse(501, 'The local stack does not report this.');
     const name = new URLSearchParams(query).get('name') ?? '';
     const body = await readers.get(kind)?.(name);
-    return body ? { status: 200, body } : refusal(404, `no ${kind} ${name}`);
+    return body ? { status: 200, body } : errorResponse(404, `no ${kind} ${name}`);
   };
 }
 
@@ -88,16 +88,16 @@ function subscriptionsOf(
   );
 }
 
-const refusal = (status: number, message: string) => ({ status, body: { error: { message } } });
+const errorResponse = (status: number, message: string) => ({ status, body: { error: { message } } });
 
 /** Returns the Pub/Sub readers, or none if Pub/Sub runs on Google's emulator. */
-function ofPubsub({ looks: { pubsub }, samples }: DeploymentPorts): Readers {
+function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): Readers {
   if (pubsub === undefined) return {};
   const topicOf = (name: string) => pubsub.topics().find(({ config }) => config.name === name);
   return {
     subscription(name) {
       const config = pubsub.subscriptions().find((each) => each.config.name === name)?.config;
-      return config && restForm(config, topicOf(config.topic)?.config.messageRetentionDuration);
+      return config && toRestSubscription(config, topicOf(config.topic)?.config.messageRetentionDuration);
     },
     subscriptions: (name) => topicOf(name) && { subscriptions: topicOf(name)?.subscriptions },
     snapshots: (name) => ({ snapshots: pubsub.snapshots(name) }),
@@ -111,7 +111,7 @@ function ofPubsub({ looks: { pubsub }, samples }: DeploymentPorts): Readers {
   };
 }
 
-function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPorts): Readers {
+function programReaders({ description, looks: { tasks }, sweeps, now }: DeploymentPorts): Readers {
   const createTime = new Date().toISOString();
   return {
     queue(name) {
@@ -125,12 +125,12 @@ function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPo
       };
     },
     job(name) {
-      const last = sweeps.last(name.slice(name.lastIndexOf('/') + 1));
+      const lastSweep = sweeps.last(name.slice(name.lastIndexOf('/') + 1));
       return {
         state: sweeps.isPaused() ? 'PAUSED' : 'ENABLED',
-        ...(last && {
-          lastAttemptTime: new Date(now() - (performance.now() - last.at)).toISOString(),
-          status: { code: last.hasFailed ? UNAVAILABLE : 0 },
+        ...(lastSweep && {
+          lastAttemptTime: new Date(now() - (performance.now() - lastSweep.at)).toISOString(),
+          status: { code: lastSweep.hasFailed ? UNAVAILABLE : 0 },
         }),
       };
     },
@@ -138,7 +138,7 @@ function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPo
       const found = description.functions.find(({ service }) => service === name);
       if (found === undefined) return undefined;
       const env = Object.entries(found.environment).map(([variable, value]) => ({ name: variable, value }));
-      const terminalCondition = (await listens(Number(new URL(found.url).port)))
+      const terminalCondition = (await isPortListening(Number(new URL(found.url).port)))
         ? { state: 'CONDITION_SUCCEEDED' }
         : { state: 'CONDITION_FAILED', message: 'Its process is not listening.' };
       return { createTime, terminalCondition, template: { containers: [{ env }] } };
@@ -148,16 +148,18 @@ function ofPrograms({ description, looks: { tasks }, sweeps, now }: DeploymentPo
 
 const UNAVAILABLE = 14;
 
-const textOf = (duration: Duration | null | undefined): string | undefined =>
+const formatDuration = (duration: Duration | null | undefined): string | undefined =>
   duration ? `${Number(duration.seconds) + duration.nanos / 1e9}s` : undefined;
 
-const restForm = (config: Subscription, topicRetention: Duration | null | undefined): object => ({
+const toRestSubscription = (config: Subscription, topicRetention: Duration | null | undefined): object => ({
   ...config,
-  messageRetentionDuration: textOf(config.messageRetentionDuration),
-  topicMessageRetentionDuration: textOf(topicRetention),
-  expirationPolicy: config.expirationPolicy ? { ttl: textOf(config.expirationPolicy.ttl) } : undefined,
+  messageRetentionDuration: formatDuration(config.messageRetentionDuration),
+  topicMessageRetentionDuration: formatDuration(topicRetention),
+  expirationPolicy: config.expirationPolicy
+    ? { ttl: formatDuration(config.expirationPolicy.ttl) }
+    : undefined,
   retryPolicy: {
-    minimumBackoff: textOf(config.retryPolicy?.minimumBackoff),
-    maximumBackoff: textOf(config.retryPolicy?.maximumBackoff),
+    minimumBackoff: formatDuration(config.retryPolicy?.minimumBackoff),
+    maximumBackoff: formatDuration(config.retryPolicy?.maximumBackoff),
   },
 });

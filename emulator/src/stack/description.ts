@@ -1,7 +1,7 @@
 /** `guarantees.json` of the local stack, in the form that Terraform writes for a deployment. The control API serves it. */
 import type { DerivedFunction } from '../config-file/index.ts';
 import { type ChildSettings, functionVariables, republisherVariables } from './children.ts';
-import { SWEEP_EVERY_MS } from './sweeping.ts';
+import { SWEEP_INTERVAL_MS } from './sweeping.ts';
 import { type LocalSubscription, urlOfFunction } from './topology.ts';
 
 export function describeToolkit(settings: ChildSettings) {
@@ -21,16 +21,20 @@ export function describeToolkit(settings: ChildSettings) {
   };
 }
 
-function describeFunction(each: DerivedFunction, settings: ChildSettings) {
+function describeFunction(derivedFunction: DerivedFunction, settings: ChildSettings) {
   const { project, region, subscriptions } = settings.topology;
-  const { name, kind, returnTopic, deadLetterTopic } = each;
+  const { name, kind, returnTopic, deadLetterTopic } = derivedFunction;
   const location = `projects/${project}/locations/${region}`;
-  const { REDIS_URL: _redis, POSTGRES_URL: _postgres, ...environment } = functionVariables(each, settings);
-  const push = subscriptions.find((subscription) => subscription.name === each.subscription);
+  const {
+    REDIS_URL: _redis,
+    POSTGRES_URL: _postgres,
+    ...environment
+  } = functionVariables(derivedFunction, settings);
+  const push = subscriptions.find((subscription) => subscription.name === derivedFunction.subscription);
   return {
     kind,
     environment,
-    sourceTopic: each.from,
+    sourceTopic: derivedFunction.from,
     ...(returnTopic !== undefined && { returnTopic }),
     ...(push?.deadLetter && {
       deadLetterSubscription: subscriptions.find(({ topic }) => topic === deadLetterTopic)?.name,
@@ -38,7 +42,9 @@ function describeFunction(each: DerivedFunction, settings: ChildSettings) {
     url: urlOfFunction(name, settings.urls.functions),
     service: `${location}/services/${name}`,
     ...(push && { subscription: describeSubscription(push) }),
-    ...(each.swept && { sweep: { every: `${SWEEP_EVERY_MS / 1_000}s`, job: `${location}/jobs/${name}` } }),
+    ...(derivedFunction.swept && {
+      sweep: { every: `${SWEEP_INTERVAL_MS / 1_000}s`, job: `${location}/jobs/${name}` },
+    }),
   };
 }
 
@@ -51,11 +57,11 @@ const describeSubscription = ({
   ackDeadline: `${ackDeadlineSeconds}s`,
   retention: `${retentionSeconds}s`,
   ...(retry && {
-    minimumBackoff: durationOf(retry.minimumBackoffSeconds),
-    maximumBackoff: durationOf(retry.maximumBackoffSeconds),
+    minimumBackoff: formatDuration(retry.minimumBackoffSeconds),
+    maximumBackoff: formatDuration(retry.maximumBackoffSeconds),
   }),
   ...(deadLetter && { maxDeliveryAttempts: deadLetter.maxDeliveryAttempts }),
 });
 
-const durationOf = (seconds: number): string =>
+const formatDuration = (seconds: number): string =>
   Number.isInteger(seconds) ? `${seconds}s` : `${Math.round(seconds * 1_000)}ms`;

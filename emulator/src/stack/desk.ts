@@ -3,7 +3,7 @@
  * pages use read-only views, and its actions go through the control API.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { RestAnswer } from '../edge/rest-error.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
 import type { LoggedLine } from './log-book.ts';
 import type { Looks } from './looks.ts';
 import type { Stack } from './stack-types.ts';
@@ -20,7 +20,7 @@ export type DeskPorts = Pick<Stack, 'state' | 'clock' | 'faults' | 'reset'> &
     /** Registers a function that the stack awaits before it stops its servers. */
     onClose(close: () => Promise<void>): void;
     /** Sends a POST to the control API, as an external client would. */
-    post(path: string, body: object): Promise<RestAnswer>;
+    post(path: string, body: object): Promise<RestResponse>;
   }>;
 
 export type Desk = (request: Request) => Promise<Response>;
@@ -34,35 +34,35 @@ export type Pages = Readonly<{
 
 /** `load` is called on the first request, and is only called again if it failed. */
 export function deskPages(load: () => Promise<OpenDesk>, ports: DeskPorts): Pages {
-  let opened: Promise<Desk> | undefined;
-  const desk = (): Promise<Desk> => {
-    opened ??= load().then(
+  let deskPromise: Promise<Desk> | undefined;
+  const getDesk = (): Promise<Desk> => {
+    deskPromise ??= load().then(
       (open) => open(ports),
       (error: unknown) => {
-        opened = undefined;
+        deskPromise = undefined;
         throw error;
       },
     );
-    return opened;
+    return deskPromise;
   };
   return {
     has: (path) => path === '/' || path === '/desk' || path.startsWith('/desk/'),
     async answer(request, body, response) {
-      const answered = await (await desk())(requestOf(request, body));
-      const bytes = Buffer.from(await answered.arrayBuffer());
-      response.writeHead(answered.status, Object.fromEntries(answered.headers)).end(bytes);
+      const deskResponse = await (await getDesk())(requestOf(request, body));
+      const bytes = Buffer.from(await deskResponse.arrayBuffer());
+      response.writeHead(deskResponse.status, Object.fromEntries(deskResponse.headers)).end(bytes);
     },
   };
 }
 
 function requestOf({ method = 'GET', url = '/', headers }: IncomingMessage, body: Buffer): Request {
-  const named = Object.entries(headers).flatMap(([name, value]) =>
+  const headerEntries = Object.entries(headers).flatMap(([name, value]) =>
     typeof value === 'string' ? [[name, value] as const] : [],
   );
   const hasBody = method !== 'GET' && method !== 'HEAD';
   return new Request(new URL(url, 'http://127.0.0.1'), {
     method,
-    headers: Object.fromEntries(named),
+    headers: Object.fromEntries(headerEntries),
     ...(hasBody && { body: new Uint8Array(body) }),
   });
 }

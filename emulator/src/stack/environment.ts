@@ -42,11 +42,11 @@ export function environmentOf(addresses: EnvironmentSource): Readonly<Record<str
 export const exportLines = (environment: Readonly<Record<string, string>>): readonly string[] =>
   Object.entries(environment).map(([name, value]) => `export ${name}=${shellWord(value)}`);
 
-const temporaryOf = (file: string): string => `${file}.${process.pid}.tmp`;
+const temporaryPathOf = (file: string): string => `${file}.${process.pid}.tmp`;
 
-/** Throws an error that names the file if `writeWhole` could not write it. Leaves the file unchanged. */
+/** Throws an error that names the file if `writeFileAtomically` could not write it. Leaves the file unchanged. */
 export function assertWritable(file: string): void {
-  const temporary = temporaryOf(file);
+  const temporary = temporaryPathOf(file);
   try {
     if (statSync(file, { throwIfNoEntry: false })?.isDirectory() === true) throw new Error('it is a folder');
     closeSync(openSync(temporary, 'w'));
@@ -57,15 +57,15 @@ export function assertWritable(file: string): void {
 }
 
 /** Writes a file atomically. Throws an error that names the file. */
-export function writeWhole(file: string, text: string | Iterable<string>): void {
-  const temporary = temporaryOf(file);
+export function writeFileAtomically(file: string, text: string | Iterable<string>): void {
+  const temporary = temporaryPathOf(file);
   try {
-    const open = openSync(temporary, 'w');
+    const descriptor = openSync(temporary, 'w');
     try {
-      for (const piece of typeof text === 'string' ? [text] : text) writeFileSync(open, piece);
-      fsyncSync(open);
+      for (const chunk of typeof text === 'string' ? [text] : text) writeFileSync(descriptor, chunk);
+      fsyncSync(descriptor);
     } finally {
-      closeSync(open);
+      closeSync(descriptor);
     }
     renameSync(temporary, file);
   } catch (error) {

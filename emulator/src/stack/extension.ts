@@ -28,14 +28,14 @@ export type Extension = Readonly<{
     addresses: Stack['addresses'],
     closers: Closers,
     log: (line: string) => void,
-    sight: Sight,
-  ): Promise<Extended>;
+    view: StackView,
+  ): Promise<RunningExtension>;
 }>;
 
 /** Read-only access to the servers' state and the stack's time. */
-export type Sight = Readonly<{ looks: Looks; now(): number }>;
+export type StackView = Readonly<{ looks: Looks; now(): number }>;
 
-export type Extended = Readonly<{
+export type RunningExtension = Readonly<{
   /** Handles the extension's own routes of the control API. */
   handle: RestHandler;
   /** Counts the extension's requests that are waiting for a response. */

@@ -2,10 +2,10 @@
  * Runs a stack in a terminal until a signal arrives or the user's command exits. The stack's programs exit when this
  * process does, so an immediate exit leaves no process behind either.
  */
-import { type Beside, beside } from './beside.ts';
+import { type UserCommand, runUserCommand } from './beside.ts';
 import { onOrphaned } from './orphan.ts';
 
-export type Started = Readonly<{
+export type StartedStack = Readonly<{
   /** Added to the command's environment. */
   environment: Readonly<Record<string, string>>;
   /** Run in order at the end. A step that throws does not prevent the later steps. */
@@ -14,55 +14,55 @@ export type Started = Readonly<{
   onCommandExit?(code: number): void;
 }>;
 
-type Ending = Readonly<{ signal?: NodeJS.Signals | undefined; problem?: string | undefined }>;
+type StopReason = Readonly<{ signal?: NodeJS.Signals | undefined; problem?: string | undefined }>;
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-const INTERRUPTED = 130;
+const EXIT_INTERRUPTED = 130;
 /** npm forwards a Ctrl-C that the terminal has already sent to every process. That is not a second Ctrl-C. */
-const SAME_SIGNAL_MS = 500;
+const DUPLICATE_SIGNAL_WINDOW_MS = 500;
 
 /**
  * Resolves to the command's exit code, or to 0 without a command. Rejects if `start` rejects. A signal during the start,
  * or a second signal, exits the process at once.
  */
 export async function runInForeground(
-  start: () => Promise<Started>,
+  start: () => Promise<StartedStack>,
   command: readonly string[],
 ): Promise<number> {
-  const ending = Promise.withResolvers<Ending>();
+  const stopRequest = Promise.withResolvers<StopReason>();
   let isReady = false;
   let stoppingSinceMs: number | undefined;
   const interrupt = (signal?: NodeJS.Signals): void => {
-    if (!isReady) process.exit(INTERRUPTED);
+    if (!isReady) process.exit(EXIT_INTERRUPTED);
     stoppingSinceMs ??= performance.now();
-    if (performance.now() - stoppingSinceMs > SAME_SIGNAL_MS) process.exit(INTERRUPTED);
-    ending.resolve({ signal });
+    if (performance.now() - stoppingSinceMs > DUPLICATE_SIGNAL_WINDOW_MS) process.exit(EXIT_INTERRUPTED);
+    stopRequest.resolve({ signal });
   };
   for (const signal of SIGNALS) process.on(signal, interrupt);
   onOrphaned(interrupt);
 
   const started = await start();
   isReady = true;
-  let running: Beside | undefined;
+  let userCommand: UserCommand | undefined;
   if (command.length > 0) {
-    running = beside(command, started.environment, (code, problem) => {
-      if (stoppingSinceMs === undefined && problem === undefined && code !== INTERRUPTED)
+    userCommand = runUserCommand(command, started.environment, (code, problem) => {
+      if (stoppingSinceMs === undefined && problem === undefined && code !== EXIT_INTERRUPTED)
         started.onCommandExit?.(code);
-      ending.resolve({ problem });
+      stopRequest.resolve({ problem });
     });
   }
 
-  const { signal, problem } = await ending.promise;
+  const { signal, problem } = await stopRequest.promise;
   stoppingSinceMs ??= performance.now();
   // A terminal sends Ctrl-C to the command too.
-  const code = (await running?.end(signal === 'SIGINT' && process.stdin.isTTY)) ?? 0;
+  const code = (await userCommand?.end(signal === 'SIGINT' && process.stdin.isTTY)) ?? 0;
   const problems = [...(problem === undefined ? [] : [problem]), ...(await attemptAll(started.shutdown))];
   for (const each of problems) process.stderr.write(`error: ${each}\n`);
   return problems.length > 0 ? code || 1 : code;
 }
 
 /** Runs every step, even if some fail, and returns the error messages. */
-async function attemptAll(steps: Started['shutdown']): Promise<readonly string[]> {
+async function attemptAll(steps: StartedStack['shutdown']): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const step of steps) {
     try {

@@ -5,7 +5,7 @@ import type { StackAddresses } from './stack-types.ts';
 import type { ToolkitAddresses } from './toolkit.ts';
 import { DEAD_LETTERS } from './toolkit-topology.ts';
 
-const COMMON = `
+const COMMON_OPTIONS_HELP = `
   --port-base N          Use consecutive ports from N (default ${DEFAULT_PORT_BASE}), or free ports if N is 0.
   --pubsub-port N, --firestore-port N, --tasks-port N, --control-port N
                          Set one port, overriding --port-base.
@@ -32,7 +32,7 @@ export const HELP = `pubsub-guarantees-emulator: Pub/Sub, Firestore and Cloud Ta
   --services LIST        Choose from pubsub, firestore and tasks (default: all three).
   --project NAME         Set the project (default: the seed's project, or demo-project).
   --caller MEMBER        Enforce IAM policies, treating all calls as user:EMAIL or serviceAccount:EMAIL.
-  --seed FILE            Create the topics, subscriptions, queues and documents in a YAML or JSON file.${COMMON}`;
+  --seed FILE            Create the topics, subscriptions, queues and documents in a YAML or JSON file.${COMMON_OPTIONS_HELP}`;
 
 export const TOOLKIT_HELP = `Starts Pub/Sub, Firestore, Cloud Tasks, the five functions and the republisher on 127.0.0.1, until Ctrl-C.
 
@@ -42,7 +42,7 @@ export const TOOLKIT_HELP = `Starts Pub/Sub, Firestore, Cloud Tasks, the five fu
   --sagas FILE           Run the array of sagas that FILE exports as default (default: the example sagas).
   --outbox-trigger       Notify the saga function of each new outbox row.
   --isolate              Run each function in its own Functions Framework process.
-  --jobs                 Also start a temporary Postgres with the job tables. Postgres must be installed.${COMMON}`;
+  --jobs                 Also start a temporary Postgres with the job tables. Postgres must be installed.${COMMON_OPTIONS_HELP}`;
 
 export function summary(addresses: StackAddresses | ToolkitAddresses): string {
   return [
@@ -50,7 +50,7 @@ export function summary(addresses: StackAddresses | ToolkitAddresses): string {
     '',
     ...exportLines(environmentOf(addresses)).map((line) => `  ${line}`),
     '',
-    ...('functions' in addresses ? programsOf(addresses) : []),
+    ...('functions' in addresses ? describePrograms(addresses) : []),
     'functions' in addresses
       ? `  Desk (open in a browser): ${addresses.control}/desk/`
       : `  control     ${addresses.control}/state`,
@@ -59,7 +59,7 @@ export function summary(addresses: StackAddresses | ToolkitAddresses): string {
   ].join('\n');
 }
 
-const programsOf = ({
+const describePrograms = ({
   functions: { saga, ...forwarding },
   republisher,
 }: ToolkitAddresses): readonly string[] => [

@@ -7,12 +7,12 @@ import type { Faults } from '../faults/index.ts';
 import { jsonPieces, toPlain } from '../large-json.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import type { Extension } from './extension.ts';
-import { captureAll, type Holders, parseSaved, prepareAll, type SavedStack } from './saved-stack.ts';
+import { captureAll, type StatefulServers, parseSaved, prepareAll, type SavedStack } from './saved-stack.ts';
 import type { Servers } from './servers.ts';
-import { SERVICES, TITLE, UnsupportedError } from './services.ts';
+import { SERVICES, SERVICE_TITLES, UnsupportedError } from './services.ts';
 import type { Stack } from './stack-types.ts';
 
-export type Holding = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
+export type StateManager = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
   Readonly<{
     /**
      * Records the current state, which has no messages yet, as the empty state. The programs see it while they finish
@@ -23,7 +23,7 @@ export type Holding = Pick<Stack, 'save' | 'saveAsText' | 'load' | 'reset'> &
     ready(): void;
   }>;
 
-export type HoldingPorts = Readonly<{
+export type StateManagerPorts = Readonly<{
   servers: Servers;
   movable: MovableClock;
   faults: Pick<Faults, 'clear' | 'up'>;
@@ -37,83 +37,87 @@ export type HoldingPorts = Readonly<{
 }>;
 
 /** Long enough for a function's calls to fail and be retried once, even on an overloaded machine. */
-const IDLE_LIMIT_MS = 60_000;
-const LOOK_EVERY_MS = 5;
+const DRAIN_TIMEOUT_MS = 60_000;
+const POLL_INTERVAL_MS = 5;
 
-export function holding(ports: HoldingPorts): Holding {
+export function createStateManager(ports: StateManagerPorts): StateManager {
   const { servers, movable, faults, extension, inFlight, isIdle, log } = ports;
   const entries = Object.entries(servers);
-  const foreign = SERVICES.find((name) => servers[name] !== undefined && servers[name].own === undefined);
-  const refusal =
-    foreign === undefined ? extension?.unsavable : `${TITLE[foreign]} runs on an external emulator`;
-  const holders: Holders = Object.fromEntries(entries.map(([name, { own }]) => [name, own]));
+  const externalService = SERVICES.find(
+    (name) => servers[name] !== undefined && servers[name].own === undefined,
+  );
+  const unsupportedReason =
+    externalService === undefined
+      ? extension?.unsavable
+      : `${SERVICE_TITLES[externalService]} runs on an external emulator`;
+  const holders: StatefulServers = Object.fromEntries(entries.map(([name, { own }]) => [name, own]));
   const capture = (): SavedStack => ({ ...captureAll(holders, movable.now()), ...extension?.saved });
-  const saveHere = (): SavedStack => toPlain(capture());
-  let empty = refusal === undefined ? saveHere() : undefined;
+  const snapshot = (): SavedStack => toPlain(capture());
+  let savedEmptyState = unsupportedReason === undefined ? snapshot() : undefined;
   let baseline: SavedStack | undefined;
 
-  const assertPossible = (what: string): SavedStack => {
-    if (empty !== undefined) return empty;
-    throw new UnsupportedError(`Cannot ${what} the state, because ${refusal}.`);
+  const assertSupported = (operation: string): SavedStack => {
+    if (savedEmptyState !== undefined) return savedEmptyState;
+    throw new UnsupportedError(`Cannot ${operation} the state, because ${unsupportedReason}.`);
   };
 
-  const isClean = async (): Promise<boolean> => (await isIdle()) && inFlight() === 0;
+  const isDrained = async (): Promise<boolean> => (await isIdle()) && inFlight() === 0;
 
   /** Repeatedly clears the servers' state until the programs have no request in progress. */
-  async function drain(standard: SavedStack): Promise<void> {
-    const end = performance.now() + IDLE_LIMIT_MS;
+  async function drain(emptyState: SavedStack): Promise<void> {
+    const end = performance.now() + DRAIN_TIMEOUT_MS;
     do {
-      const clear = await prepareAll(holders, movable, standard);
+      const clear = await prepareAll(holders, movable, emptyState);
       await clear();
-      await wait(LOOK_EVERY_MS);
-    } while (!(await isClean()) && performance.now() < end);
+      await wait(POLL_INTERVAL_MS);
+    } while (!(await isDrained()) && performance.now() < end);
     if (!(await isIdle()))
       log('The state was replaced while a program was still handling an earlier request.');
   }
 
-  let replacing: Promise<unknown> = Promise.resolve();
+  let replacementQueue: Promise<unknown> = Promise.resolve();
   /**
    * Replacements run one at a time, so that a long load cannot undo a later reset. A service that is missing from
-   * `saved` gets its state from `standard`.
+   * `saved` gets its state from `emptyState`.
    */
-  function replace(saved: SavedStack, standard: SavedStack): Promise<void> {
-    const replaced = replacing.then(async () => {
-      const apply = await prepareAll(holders, movable, { ...standard, ...saved });
-      if (!(await isClean())) await drain(standard);
+  function replace(saved: SavedStack, emptyState: SavedStack): Promise<void> {
+    const replaced = replacementQueue.then(async () => {
+      const apply = await prepareAll(holders, movable, { ...emptyState, ...saved });
+      if (!(await isDrained())) await drain(emptyState);
       await apply();
     });
-    replacing = replaced.catch(() => undefined);
+    replacementQueue = replaced.catch(() => undefined);
     return replaced;
   }
 
   return {
     save() {
-      assertPossible('save');
-      return saveHere();
+      assertSupported('save');
+      return snapshot();
     },
     saveAsText() {
-      assertPossible('save');
+      assertSupported('save');
       return jsonPieces(capture());
     },
     async load(saved) {
-      const standard = assertPossible('load');
+      const emptyState = assertSupported('load');
       const parsed = parseSaved(saved, holders);
-      const fitting = extension?.adopt(parsed) ?? parsed;
-      await replace(fitting, standard);
+      const adapted = extension?.adopt(parsed) ?? parsed;
+      await replace(adapted, emptyState);
     },
     async reset() {
-      const standard = assertPossible('reset');
+      const emptyState = assertSupported('reset');
       faults.clear();
-      await replace(baseline ?? standard, standard);
+      await replace(baseline ?? emptyState, emptyState);
       // End outages after the replacement, so that the services come back with the new state.
       await faults.up();
       movable.resume();
     },
     atRest() {
-      if (empty !== undefined) empty = saveHere();
+      if (savedEmptyState !== undefined) savedEmptyState = snapshot();
     },
     ready() {
-      if (empty !== undefined) baseline = saveHere();
+      if (savedEmptyState !== undefined) baseline = snapshot();
     },
   };
 }

@@ -22,7 +22,7 @@ import { parseSeed } from '../seed/seed-file.ts';
 import { runAtOnce } from '../steps.ts';
 import { OptionError } from './option.ts';
 
-export const readSeed = (file: string): Seed => asOption(() => parseSeed(textOf(file), file));
+export const readSeed = (file: string): Seed => asOption(() => parseSeed(readFileText(file), file));
 
 /** Nobody edits a larger state by hand, so it is read as plain JSON, which needs far less memory. */
 const MAX_EDITED_STATE_BYTES = 1_048_576;
@@ -32,9 +32,9 @@ export const readState = (file: string): unknown =>
   asOption(() => {
     // A parsed state takes at least its own size on the heap, and one read returns less than 2 GiB.
     const maxBytes = Math.min(getHeapStatistics().heap_size_limit, 2 ** 31 - 2);
-    const bytes = toUtf8(readBytes(pathOf(file), { name: file, maxBytes }), file);
+    const bytes = toUtf8(readBytes(resolveUserPath(file), { name: file, maxBytes }), file);
     if (bytes.length <= MAX_EDITED_STATE_BYTES)
-      return valueOf(parseJsonDocument(bytes.toString(), file), file);
+      return requireValue(parseJsonDocument(bytes.toString(), file), file);
     if (!/^\s*\{/.test(bytes.toString('utf8', 0, 1_024)))
       throw new InputError(file, 1, 'expected a JSON object');
     try {
@@ -47,19 +47,23 @@ export const readState = (file: string): unknown =>
 /** Reads a firestore.indexes.json. */
 export const readIndexes = (file: string): object =>
   asOption(() =>
-    checked(parseJsonDocument(textOf(file), file), file, (value) => parseDefinitions(value, 'firestore')),
+    validateDocument(parseJsonDocument(readFileText(file), file), file, (value) =>
+      parseDefinitions(value, 'firestore'),
+    ),
   ) as object;
 
 /** Reads a fault plan in YAML or JSON. */
 export const readFaults = (file: string): unknown =>
-  asOption(() => checked(parseYamlOrJson(textOf(file), file), file, (plan) => createFaults().set(plan)));
+  asOption(() =>
+    validateDocument(parseYamlOrJson(readFileText(file), file), file, (plan) => createFaults().set(plan)),
+  );
 
 /** Resolves a path against the user's original directory, because npm runs a script in its package's folder. */
-export const pathOf = (file: string): string => resolve(process.env['INIT_CWD'] ?? '.', file);
+export const resolveUserPath = (file: string): string => resolve(process.env['INIT_CWD'] ?? '.', file);
 
-const textOf = (file: string): string => readText(pathOf(file), { name: file });
+const readFileText = (file: string): string => readText(resolveUserPath(file), { name: file });
 
-function valueOf({ value }: Document, file: string): unknown {
+function requireValue({ value }: Document, file: string): unknown {
   if (value === undefined) throw new InputError(file, undefined, 'the file is empty');
   return value;
 }
@@ -68,8 +72,8 @@ function valueOf({ value }: Document, file: string): unknown {
  * Validates the document's value. Errors from `check` start with a path such as `rules[0].service`, and this function
  * adds the line number.
  */
-function checked(document: Document, file: string, check: (value: unknown) => unknown): unknown {
-  const value = valueOf(document, file);
+function validateDocument(document: Document, file: string, check: (value: unknown) => unknown): unknown {
+  const value = requireValue(document, file);
   try {
     check(value);
     return value;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 import { startToolkit } from './toolkit.ts';
 
 test('with isolate, killing one function leaves the other functions running', async (t) => {
@@ -8,6 +8,6 @@ test('with isolate, killing one function leaves the other functions running', as
   t.after(() => toolkit.close());
   const { dedup, fifo } = toolkit.addresses.functions;
   await toolkit.functions.kill('dedup');
-  assert.equal(await listens(Number(new URL(dedup).port)), false);
+  assert.equal(await isPortListening(Number(new URL(dedup).port)), false);
   assert.equal((await fetch(`${fifo}/sweep`, { method: 'POST' })).status, 200);
 });

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { after, before, test } from 'node:test';
 import { freePort } from '../free-ports.ts';
 import { until } from '../until.ts';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 import { laterFixture } from './later-fixture.ts';
 import { startToolkit, type Toolkit } from './toolkit.ts';
 
@@ -30,7 +30,7 @@ before(async () => {
     ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'],
     { stdio: 'ignore' },
   );
-  await until(() => listens(port), 'Redis listens');
+  await until(() => isPortListening(port), 'Redis listens');
   stack = await startToolkit({
     swept: ['delay', 'pipeline'],
     store: 'redis',

@@ -4,28 +4,28 @@ import { type LogLine, readLogLine } from './log-line.ts';
 /** `timeMs` is in milliseconds since the epoch, on the stack's clock. */
 export type LoggedLine = LogLine & Readonly<{ sequence: number; timeMs: number }>;
 
-export type LogBook = Readonly<{
+export type LogBuffer = Readonly<{
   add(line: string): void;
   /** Returns the lines, newest first. */
   lines(): readonly LoggedLine[];
 }>;
 
-const MOST = 1_000;
+const MAX_LINES = 1_000;
 
-export function logBook(now: () => number): LogBook {
-  let kept: { readonly sequence: number; readonly timeMs: number; readonly line: string }[] = [];
+export function createLogBuffer(now: () => number): LogBuffer {
+  let entries: { readonly sequence: number; readonly timeMs: number; readonly line: string }[] = [];
   let sequence = 0;
   return {
     add(line) {
       sequence += 1;
-      kept.push({ sequence, timeMs: now(), line });
-      if (kept.length >= 2 * MOST) kept = kept.slice(-MOST);
+      entries.push({ sequence, timeMs: now(), line });
+      if (entries.length >= 2 * MAX_LINES) entries = entries.slice(-MAX_LINES);
     },
     // Parse the lines lazily, because most of them are never viewed.
     lines: () =>
-      kept
-        .slice(-MOST)
+      entries
+        .slice(-MAX_LINES)
         .toReversed()
-        .map(({ line, ...at }) => ({ ...at, ...readLogLine(line) })),
+        .map(({ line, ...metadata }) => ({ ...metadata, ...readLogLine(line) })),
   };
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { logBook } from './log-book.ts';
-import { isTold, readLogLine, terminalLine } from './log-line.ts';
+import { createLogBuffer } from './log-book.ts';
+import { shouldShowLine, readLogLine, terminalLine } from './log-line.ts';
 
 const line = (entry: object): string => `[dedup] ${JSON.stringify(entry)}`;
 const done = (reason: string): string =>
@@ -9,7 +9,7 @@ const done = (reason: string): string =>
 
 test('debug lines about duplicate, held and stale messages are shown, but other debug lines are hidden', () => {
   assert.deepEqual(
-    ['duplicate', 'held', 'stale', 'handled', 'scheduled'].map((reason) => isTold(done(reason))),
+    ['duplicate', 'held', 'stale', 'handled', 'scheduled'].map((reason) => shouldShowLine(done(reason))),
     [true, true, true, false, false],
   );
   assert.deepEqual(readLogLine(done('duplicate')), {
@@ -29,7 +29,7 @@ test('debug lines about duplicate, held and stale messages are shown, but other 
 
 test('a debug line is hidden even if one of its field values contains a quoted outcome reason', () => {
   const quoting = line({ severity: 'DEBUG', message: 'done', reason: 'handled', dedupId: '"reason":"held"' });
-  assert.equal(isTold(quoting), false);
+  assert.equal(shouldShowLine(quoting), false);
 });
 
 test("readLogLine keeps a warning's severity, text and fields but drops Cloud Logging labels", () => {
@@ -80,7 +80,7 @@ test("terminalLine shows the stack's time, the source and the severity", () => {
 
 test('the log buffer keeps the latest 1,000 lines, newest first, with their arrival times', () => {
   let nowMs = 0;
-  const book = logBook(() => nowMs);
+  const book = createLogBuffer(() => nowMs);
   for (; nowMs < 2_500; nowMs += 1) book.add(`line ${nowMs}`);
   const lines = book.lines();
   assert.deepEqual(

@@ -14,9 +14,9 @@ export type LogLine = Readonly<{
   text: string;
 }>;
 
-const PREFIX = /^\[([a-z][a-z0-9-]{0,19})\] ?/;
-const DEBUG = '{"severity":"DEBUG"';
-const OUTCOMES: Readonly<Record<string, string>> = {
+const SOURCE_PREFIX = /^\[([a-z][a-z0-9-]{0,19})\] ?/;
+const DEBUG_ENTRY_START = '{"severity":"DEBUG"';
+const OUTCOME_DESCRIPTIONS: Readonly<Record<string, string>> = {
   duplicate: 'duplicate: acknowledged without running the handler',
   expired: 'expired: acknowledged without running the handler',
   held: 'held: waiting for an earlier message',
@@ -26,55 +26,59 @@ const OUTCOMES: Readonly<Record<string, string>> = {
  * Fields that are not printed as name=value pairs, because they are shown elsewhere in the line or are only for
  * machines.
  */
-const LEFT_OUT = new Set(['severity', 'message', 'outcome', 'stack_trace', 'messageId']);
-const LONGEST = 2_000;
+const OMITTED_FIELDS = new Set(['severity', 'message', 'outcome', 'stack_trace', 'messageId']);
+const MAX_TEXT_LENGTH = 2_000;
 
 /**
  * Whether to show a line to the user. Debug lines are hidden, unless they report a message that was skipped or held.
  */
-export function isTold(line: string): boolean {
-  const begin = line.indexOf(DEBUG);
-  if (begin < 0) return true;
-  return Object.keys(OUTCOMES).some((reason) => line.includes(`"reason":"${reason}"`, begin));
+export function shouldShowLine(line: string): boolean {
+  const debugStart = line.indexOf(DEBUG_ENTRY_START);
+  if (debugStart < 0) return true;
+  return Object.keys(OUTCOME_DESCRIPTIONS).some((reason) =>
+    line.includes(`"reason":"${reason}"`, debugStart),
+  );
 }
 
 /** Never throws. The text has no control characters, and at most 2,000 characters. */
 export function readLogLine(line: string): LogLine {
-  const source = PREFIX.exec(line)?.[1] ?? 'stack';
-  const rest = line.replace(PREFIX, '');
-  const entry = rest.startsWith('{') ? objectIn(rest) : undefined;
-  if (entry === undefined) return { source, severity: 'info', text: shown(rest) };
+  const source = SOURCE_PREFIX.exec(line)?.[1] ?? 'stack';
+  const rest = line.replace(SOURCE_PREFIX, '');
+  const entry = rest.startsWith('{') ? tryParseObject(rest) : undefined;
+  if (entry === undefined) return { source, severity: 'info', text: sanitize(rest) };
   const { severity, message, reason, messageId } = entry;
-  const outcome = severity === 'DEBUG' && typeof reason === 'string' ? OUTCOMES[reason] : undefined;
-  const what = [
-    outcome ?? wordOf(message),
-    ...(messageId === undefined ? [] : [`message ${wordOf(messageId)}`]),
+  const outcome =
+    severity === 'DEBUG' && typeof reason === 'string' ? OUTCOME_DESCRIPTIONS[reason] : undefined;
+  const summaryParts = [
+    outcome ?? formatValue(message),
+    ...(messageId === undefined ? [] : [`message ${formatValue(messageId)}`]),
   ];
   const fields = Object.entries(entry)
     .filter(
-      ([name]) => !LEFT_OUT.has(name) && !name.includes('/') && (name !== 'reason' || outcome === undefined),
+      ([name]) =>
+        !OMITTED_FIELDS.has(name) && !name.includes('/') && (name !== 'reason' || outcome === undefined),
     )
-    .map(([name, value]) => `${name}=${wordOf(value)}`);
+    .map(([name, value]) => `${name}=${formatValue(value)}`);
   const stack =
     typeof entry['stack_trace'] === 'string' ? [entry['stack_trace'].split('\n', 1)[0] ?? ''] : [];
   return {
     source,
     severity: severityOf(severity),
-    text: shown([what.join(', '), ...fields, ...stack].join('  ')),
+    text: sanitize([summaryParts.join(', '), ...fields, ...stack].join('  ')),
   };
 }
 
 /** Formats a line for the terminal: the UTC time, the source, the severity (unless it is info) and the text. */
 export function terminalLine(line: string, nowMs: number, sourceWidth = 11): string {
   const { source, severity, text } = readLogLine(line);
-  const bad = severity === 'info' ? '' : `${severity.toUpperCase()}  `;
-  return `${new Date(nowMs).toISOString().slice(0, 19)}Z  ${source.padEnd(sourceWidth)} ${bad}${text}`;
+  const severityLabel = severity === 'info' ? '' : `${severity.toUpperCase()}  `;
+  return `${new Date(nowMs).toISOString().slice(0, 19)}Z  ${source.padEnd(sourceWidth)} ${severityLabel}${text}`;
 }
 
-const wordOf = (value: unknown): string =>
+const formatValue = (value: unknown): string =>
   typeof value === 'string' ? value : (JSON.stringify(value) ?? '');
 
-function objectIn(text: string): Readonly<Record<string, unknown>> | undefined {
+function tryParseObject(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value = decodeJson(text, 'the line', String);
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined;
@@ -88,9 +92,12 @@ function severityOf(severity: unknown): Severity {
   return severity === 'WARNING' ? 'warning' : 'info';
 }
 
-const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+const UNSAFE_CHARACTERS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-function shown(text: string): string {
-  const cut = text.length > LONGEST ? `${text.slice(0, LONGEST)} …` : text;
-  return cut.replaceAll(UNSAFE, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+function sanitize(text: string): string {
+  const truncated = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)} …` : text;
+  return truncated.replaceAll(
+    UNSAFE_CHARACTERS,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }

@@ -6,20 +6,20 @@ import { createFaults } from '../faults/index.ts';
 import { checkTriggers } from '../firestore/triggers.ts';
 import { identity } from '../identity.ts';
 import { movableClock } from '../movable-clock.ts';
-import { quiet } from '../quiet.ts';
-import type { RestAnswer } from '../edge/rest-error.ts';
+import { waitUntilIdle } from '../quiet.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
 import { applySeed } from '../seed/apply.ts';
 import { closers as closersOf } from './closers.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { startControl } from './control.ts';
-import { controlHandles } from './control-handles.ts';
+import { createControlRoutes } from './control-handles.ts';
 import { deskPages } from './desk.ts';
 import type { Looks } from './looks.ts';
 import { environmentOf } from './environment.ts';
-import type { Extended, Extension } from './extension.ts';
-import { holding } from './holding.ts';
-import { logBook } from './log-book.ts';
-import { notServed } from './not-served.ts';
+import type { RunningExtension, Extension } from './extension.ts';
+import { createStateManager } from './holding.ts';
+import { createLogBuffer } from './log-book.ts';
+import { createUnservedPaths } from './not-served.ts';
 import { startServers } from './servers.ts';
 import { DEFAULT_PROJECT, portsOf } from './services.ts';
 import { StateError } from './saved-stack.ts';
@@ -29,7 +29,7 @@ import { stackFaults } from './stack-faults.ts';
 import { chosenServices, type StackOptions } from './stack-options.ts';
 import { stateOf } from './state.ts';
 
-const ALONE: Extended = {
+const NO_EXTENSION: RunningExtension = {
   handle: async () => undefined,
   inFlight: () => 0,
   afterMove: async () => undefined,
@@ -43,9 +43,9 @@ export async function openStack(options: StackOptions, extension?: Extension): P
   const seed = options.project === undefined ? options.seed : options.seed?.in(options.project);
   const ports = portsOf(options.ports, portBase);
   let now: () => number = Date.now;
-  const book = logBook(() => now());
+  const logBuffer = createLogBuffer(() => now());
   const log = (line: string): void => {
-    book.add(line);
+    logBuffer.add(line);
     options.log?.(line);
   };
   const faults = createFaults({ log });
@@ -59,9 +59,9 @@ export async function openStack(options: StackOptions, extension?: Extension): P
   const { close } = closers;
   try {
     let isReady = false;
-    let extended = ALONE;
+    let runningExtension = NO_EXTENSION;
     let inFlight = (): number => 0;
-    const movable = movableClock(() => quiet(() => inFlight()));
+    const movable = movableClock(() => waitUntilIdle(() => inFlight()));
     now = movable.now;
     closers.add(async () => movable.close());
     const signer = identity(movable);
@@ -90,80 +90,83 @@ export async function openStack(options: StackOptions, extension?: Extension): P
       closers,
     );
     inFlight = () =>
-      Object.values(servers).reduce((sum, { own }) => sum + (own?.inFlight() ?? 0), extended.inFlight());
-    const foreign = Object.values(servers).some(({ own }) => own === undefined);
-    const clock = foreign
+      Object.values(servers).reduce(
+        (sum, { own }) => sum + (own?.inFlight() ?? 0),
+        runningExtension.inFlight(),
+      );
+    const hasExternalServer = Object.values(servers).some(({ own }) => own === undefined);
+    const clock = hasExternalServer
       ? realTimeOnly(movable, 'Google’s emulators use real time')
-      : stackClock(movable, () => extended.afterMove());
-    const held = holding({
+      : stackClock(movable, () => runningExtension.afterMove());
+    const stateManager = createStateManager({
       servers,
       movable,
       faults,
       extension,
       inFlight,
-      isIdle: () => extended.isIdle(),
+      isIdle: () => runningExtension.isIdle(),
       log,
     });
-    const missing = notServed();
-    const parts = {
+    const unservedPaths = createUnservedPaths();
+    const controls = {
       clock,
       faults: stackFaults(faults, servers),
-      ...held,
+      ...stateManager,
       state: () =>
-        stateOf({ addresses: () => addresses, clock: movable, servers, notServed: missing, faults }),
+        stateOf({ addresses: () => addresses, clock: movable, servers, notServed: unservedPaths, faults }),
     };
     let addresses = {
       ...Object.fromEntries(Object.entries(servers).map(([name, { address }]) => [name, address])),
       ...extension?.addresses,
       project,
     } as Stack['addresses'];
-    const [handles, read] = controlHandles({
-      ...parts,
+    const [handlers, getRoutes] = createControlRoutes({
+      ...controls,
       servers,
-      notServed: missing,
+      notServed: unservedPaths,
       jwks: signer.jwks,
       closers,
     });
-    const post = async (path: string, body: object): Promise<RestAnswer> => {
+    const post = async (path: string, body: object): Promise<RestResponse> => {
       const bytes = Buffer.from(JSON.stringify(body));
-      for (const handle of handles) {
-        const answered = await handle('POST', path, '', bytes);
-        if (answered !== undefined) return answered;
+      for (const handle of handlers) {
+        const result = await handle('POST', path, '', bytes);
+        if (result !== undefined) return result;
       }
       return { status: 404, body: { error: `Unknown path ${path}.` } };
     };
-    const looks = Object.assign({}, ...Object.values(servers).map(({ look }) => look)) as Looks;
+    const inspectors = Object.assign({}, ...Object.values(servers).map(({ look }) => look)) as Looks;
     const pages =
       extension?.desk &&
       deskPages(extension.desk, {
-        ...parts,
-        looks,
-        log: book.lines,
+        ...controls,
+        looks: inspectors,
+        log: logBuffer.lines,
         write: log,
         environment: () => ({ ...environmentOf(addresses), ...extension.secrets }),
         onClose: closers.add,
         post,
       });
-    const ofExtension: RestHandler = (...request) => extended.handle(...request);
+    const extensionHandler: RestHandler = (...request) => runningExtension.handle(...request);
     const control = await closers.started(
-      startControl(ports.control, [ofExtension, ...handles], read, pages),
+      startControl(ports.control, [extensionHandler, ...handlers], getRoutes, pages),
     );
     addresses = { ...addresses, control: control.url };
     if (extension !== undefined) {
-      extended = await extension.start(addresses, closers, log, { looks, now });
-      held.atRest();
+      runningExtension = await extension.start(addresses, closers, log, { looks: inspectors, now });
+      stateManager.atRest();
     }
     if (seed !== undefined) await applySeed(seed, addresses);
     if (state !== undefined) {
-      await held.load(state).catch((error: unknown) => {
+      await stateManager.load(state).catch((error: unknown) => {
         throw new StateError(error instanceof Error ? error.message : String(error), { cause: error });
       });
-      await extended.afterLoad();
+      await runningExtension.afterLoad();
     }
-    held.ready();
+    stateManager.ready();
     isReady = true;
-    if (options.faults !== undefined) parts.faults.set(options.faults);
-    return { addresses, ...parts, documents: () => documentsOf(looks, project), close };
+    if (options.faults !== undefined) controls.faults.set(options.faults);
+    return { addresses, ...controls, documents: () => documentsOf(inspectors, project), close };
   } catch (error) {
     await close();
     throw error;

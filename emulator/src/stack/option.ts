@@ -16,7 +16,7 @@ export function asOption<Value>(check: () => Value): Value {
 }
 
 /** Returns `{ [name]: value }`, or an empty object if the value is undefined. */
-export function given<Name extends string, Value>(
+export function optionalField<Name extends string, Value>(
   name: Name,
   value: Value | undefined,
 ): Readonly<Partial<Record<Name, Value>>> {

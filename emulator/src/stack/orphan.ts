@@ -3,7 +3,7 @@
  * that npm started therefore watches for a change of its parent process.
  */
 
-const EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 /** Calls `stop` once when npm's shell is gone. Does nothing in a program that npm did not start. */
 export function onOrphaned(stop: () => void): void {
@@ -13,6 +13,6 @@ export function onOrphaned(stop: () => void): void {
     if (process.ppid === parent) return;
     clearInterval(timer);
     stop();
-  }, EVERY_MS);
+  }, POLL_INTERVAL_MS);
   timer.unref();
 }

@@ -15,43 +15,45 @@ export type ReadTime = () => Promise<Readonly<{ nowMs: number; frozen: boolean }
 
 /** `monotonic` returns this process's milliseconds since an arbitrary start. */
 export function programClock(read: ReadTime, monotonic: () => number): ProgramClock {
-  let known: Readonly<{ nowMs: number; frozen: boolean; at: number }> | undefined;
-  let reading: Promise<void> | undefined;
+  let lastReading: Readonly<{ nowMs: number; frozen: boolean; at: number }> | undefined;
+  let activeReading: Promise<void> | undefined;
   /**
    * The queued reading. Calls that arrive during a reading share the next reading, because the clock may have moved
    * since the current reading started.
    */
-  let next: Promise<void> | undefined;
+  let queuedReading: Promise<void> | undefined;
 
   async function readNow(): Promise<void> {
     const { nowMs, frozen } = await read();
-    known = { nowMs, frozen, at: monotonic() };
+    lastReading = { nowMs, frozen, at: monotonic() };
   }
   function start(): Promise<void> {
-    next = undefined;
-    reading = readNow().finally(() => {
-      reading = undefined;
+    queuedReading = undefined;
+    activeReading = readNow().finally(() => {
+      activeReading = undefined;
     });
-    return reading;
+    return activeReading;
   }
 
   return {
     now() {
-      if (known === undefined) return undefined;
+      if (lastReading === undefined) return undefined;
       // Round down, because the monotonic clock returns fractional milliseconds.
-      return Math.floor(known.frozen ? known.nowMs : known.nowMs + (monotonic() - known.at));
+      return Math.floor(
+        lastReading.frozen ? lastReading.nowMs : lastReading.nowMs + (monotonic() - lastReading.at),
+      );
     },
     sync() {
-      if (next !== undefined) return next;
-      if (reading === undefined) return start();
-      next = reading.then(start, start);
-      return next;
+      if (queuedReading !== undefined) return queuedReading;
+      if (activeReading === undefined) return start();
+      queuedReading = activeReading.then(start, start);
+      return queuedReading;
     },
   };
 }
 
 /** Allows for an overloaded machine, within a delivery's deadline of sixty seconds. */
-const LONGEST_READ_MS = 20_000;
+const READ_TIMEOUT_MS = 20_000;
 
 /**
  * Reads the time from the control API at `controlUrl`. Rejects with an error that names the URL if the request fails or
@@ -61,7 +63,7 @@ export async function readStackTime(
   controlUrl: string,
 ): Promise<Readonly<{ nowMs: number; frozen: boolean }>> {
   try {
-    const response = await fetch(`${controlUrl}/clock`, { signal: AbortSignal.timeout(LONGEST_READ_MS) });
+    const response = await fetch(`${controlUrl}/clock`, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
     const body = (await response.json()) as { nowMs?: unknown; frozen?: unknown };
     if (!response.ok || typeof body.nowMs !== 'number' || typeof body.frozen !== 'boolean') {
       throw new Error(`status ${response.status}`);
@@ -75,10 +77,10 @@ export async function readStackTime(
 /**
  * Returns a `Date` constructor that takes the current time from `now`. Dates with explicit arguments are unaffected.
  */
-export function dateAt(now: () => number, machine: DateConstructor = Date): DateConstructor {
-  return new Proxy(machine, {
-    construct: (target, args: unknown[], made) =>
-      Reflect.construct(target, args.length === 0 ? [now()] : args, made) as Date,
+export function dateAt(now: () => number, realDate: DateConstructor = Date): DateConstructor {
+  return new Proxy(realDate, {
+    construct: (target, args: unknown[], newTarget) =>
+      Reflect.construct(target, args.length === 0 ? [now()] : args, newTarget) as Date,
     apply: (target) => new target(now()).toString(),
     get: (target, name): unknown => (name === 'now' ? now : Reflect.get(target, name)),
   });

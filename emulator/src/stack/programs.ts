@@ -6,7 +6,7 @@ import { type ChildSettings, functionChild, hostChild, republisherChild } from '
 import type { Closers } from './closers.ts';
 import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
-import type { Extended, Sight } from './extension.ts';
+import type { RunningExtension, StackView } from './extension.ts';
 import { provision } from './provision.ts';
 import { startSweeping } from './sweeping.ts';
 import { subscriptionName, urlOfFunction } from './topology.ts';
@@ -22,7 +22,7 @@ export type FunctionControl<Name extends string = string> = Readonly<{
   start(...names: readonly Name[]): Promise<void>;
 }>;
 
-export type Programs = Readonly<{ functions: FunctionControl; extended: Extended }>;
+export type Programs = Readonly<{ functions: FunctionControl; extended: RunningExtension }>;
 
 export type ProgramSettings = ChildSettings &
   Readonly<{
@@ -35,31 +35,35 @@ export type ProgramSettings = ChildSettings &
 export async function startPrograms(
   settings: ProgramSettings,
   closers: Closers,
-  { looks, now }: Sight,
+  { looks, now }: StackView,
 ): Promise<Programs> {
   const { topology, urls, addresses, log } = settings;
-  const connect = (): Promise<void> => provision({ topology, addresses, functions: urls.functions });
+  const provisionResources = (): Promise<void> =>
+    provision({ topology, addresses, functions: urls.functions });
   const functions = functionChildren(settings);
-  const these = (names: readonly string[]): readonly Child[] => [
+  const childrenOf = (names: readonly string[]): readonly Child[] => [
     ...new Set(names.length === 0 ? functions.values() : names.flatMap((name) => functions.get(name) ?? [])),
   ];
   const republisher = topology.republisher && republisherChild(topology.republisher, settings);
-  const children = [...these([]), ...(republisher ? [republisher] : [])];
+  const children = [...childrenOf([]), ...(republisher ? [republisher] : [])];
   closers.add(async () => void (await Promise.all(children.map((child) => child.stop()))));
-  await Promise.all([...children.map((child) => child.start()), connect()]);
-  const swept = settings.swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
+  await Promise.all([...children.map((child) => child.start()), provisionResources()]);
+  const sweptNames =
+    settings.swept ?? topology.functions.filter((each) => each.swept).map(({ name }) => name);
   const sweeps = startSweeping(
-    new Map(swept.map((name) => [name, urlOfFunction(name, urls.functions)])),
+    new Map(sweptNames.map((name) => [name, urlOfFunction(name, urls.functions)])),
     log,
   );
   closers.add(() => sweeps.close());
-  const sources = topology.functions.map((each) => subscriptionName(topology.project, each.subscription));
-  const samples = startSampling(looks.pubsub, sources, now);
+  const sourceSubscriptions = topology.functions.map((each) =>
+    subscriptionName(topology.project, each.subscription),
+  );
+  const samples = startSampling(looks.pubsub, sourceSubscriptions, now);
   closers.add(samples.close);
   return {
     functions: {
-      kill: async (...names) => void (await Promise.all(these(names).map((child) => child.kill()))),
-      start: async (...names) => void (await Promise.all(these(names).map((child) => child.start()))),
+      kill: async (...names) => void (await Promise.all(childrenOf(names).map((child) => child.kill()))),
+      start: async (...names) => void (await Promise.all(childrenOf(names).map((child) => child.start()))),
     },
     extended: {
       handle: deploymentApi({
@@ -74,7 +78,7 @@ export async function startPrograms(
       // Sweep after a move, so that streams whose retry became due are retried before a test checks them.
       afterMove: () => sweeps.once(),
       // Provision again, because the loaded state may come from a stack without this topology.
-      afterLoad: connect,
+      afterLoad: provisionResources,
       isIdle: async () => !(await Promise.all(children.map((child) => child.isIdle()))).includes(false),
     },
   };

@@ -4,7 +4,7 @@
  */
 import { type ServiceError, status, type ServiceDefinition } from '@grpc/grpc-js';
 import { cloudTasksDefinition, pubsubServiceDefinitions } from '../edge/protos.ts';
-import { type Caller, caller } from '../edge/grpc-call.ts';
+import { type GrpcClient, createGrpcClient } from '../edge/grpc-call.ts';
 import {
   type FunctionUrls,
   type LocalSubscription,
@@ -35,12 +35,12 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
   const { publisher, subscriber } = pubsubServiceDefinitions();
   await withClient(addresses.pubsub, publisher, async (call) => {
     const names = topology.topics.map(({ name }) => topicName(project, name));
-    await Promise.all(names.map((name) => created(call('CreateTopic', { name }))));
+    await Promise.all(names.map((name) => createIfMissing(call('CreateTopic', { name }))));
   });
   await withClient(addresses.pubsub, subscriber, async (call) => {
     const create = async (request: ReturnType<typeof subscriptionRequest>): Promise<void> => {
       const { name, pushConfig } = request;
-      const isNew = await created(call('CreateSubscription', request));
+      const isNew = await createIfMissing(call('CreateSubscription', request));
       if (!isNew && pushConfig !== undefined)
         await call('ModifyPushConfig', { subscription: name, pushConfig });
     };
@@ -50,7 +50,8 @@ export async function provision(ports: ProvisionPorts): Promise<void> {
     const parent = `projects/${project}/locations/${region}`;
     const create = async (name: string | undefined, maxAttempts: number): Promise<void> => {
       const retryConfig = { maxAttempts, minBackoff: { nanos: 100_000_000 }, maxBackoff: { seconds: 5 } };
-      if (name !== undefined) await created(call('CreateQueue', { parent, queue: { name, retryConfig } }));
+      if (name !== undefined)
+        await createIfMissing(call('CreateQueue', { parent, queue: { name, retryConfig } }));
     };
     // Delay tasks have unlimited attempts, because a delayed message must survive a republisher outage. Wake-up tasks
     // do not need to.
@@ -71,16 +72,16 @@ function subscriptionRequests({ topology, addresses, functions }: ProvisionPorts
   ];
 }
 
-function subscriptionRequest(project: string, each: LocalSubscription, endpoint: string | undefined) {
-  const { retry, deadLetter } = each;
+function subscriptionRequest(project: string, subscription: LocalSubscription, endpoint: string | undefined) {
+  const { retry, deadLetter } = subscription;
   return {
-    name: subscriptionName(project, each.name),
-    topic: topicName(project, each.topic),
+    name: subscriptionName(project, subscription.name),
+    topic: topicName(project, subscription.topic),
     ...NEVER_EXPIRES,
     ...(endpoint !== undefined && { pushConfig: { pushEndpoint: endpoint } }),
-    ackDeadlineSeconds: each.ackDeadlineSeconds,
-    messageRetentionDuration: toDuration(each.retentionSeconds),
-    enableMessageOrdering: each.ordered ?? false,
+    ackDeadlineSeconds: subscription.ackDeadlineSeconds,
+    messageRetentionDuration: toDuration(subscription.retentionSeconds),
+    enableMessageOrdering: subscription.ordered ?? false,
     ...(retry && {
       retryPolicy: {
         minimumBackoff: toDuration(retry.minimumBackoffSeconds),
@@ -104,7 +105,7 @@ const toDuration = (seconds: number): object => ({
 });
 
 /** Awaits a create call. Returns false if the resource already existed. */
-async function created(call: Promise<unknown>): Promise<boolean> {
+async function createIfMissing(call: Promise<unknown>): Promise<boolean> {
   try {
     await call;
     return true;
@@ -117,9 +118,9 @@ async function created(call: Promise<unknown>): Promise<boolean> {
 async function withClient(
   address: string,
   definition: ServiceDefinition,
-  use: (call: Caller['call']) => Promise<unknown>,
+  use: (call: GrpcClient['call']) => Promise<unknown>,
 ): Promise<void> {
-  const client = caller(address, definition);
+  const client = createGrpcClient(address, definition);
   try {
     await use(client.call);
   } finally {

@@ -1,5 +1,5 @@
 /** Checks at startup that Redis is reachable. Otherwise the problem would appear later as endless retries. */
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 
 /** Throws within two seconds if the URL is missing, invalid or unreachable. The error names the URL and the problem. */
 export async function assertRedis(redisUrl: string | undefined): Promise<void> {
@@ -12,7 +12,7 @@ export async function assertRedis(redisUrl: string | undefined): Promise<void> {
     );
   }
   const port = Number(url.port || 6379);
-  if (!(await listens(port, url.hostname)))
+  if (!(await isPortListening(port, url.hostname)))
     throw new Error(
       `Could not connect to Redis at ${url.hostname}:${port}. Start it, or correct --redis-url.`,
     );

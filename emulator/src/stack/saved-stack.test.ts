@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { movableClock } from '../movable-clock.ts';
-import { type Holder, parseSaved, prepareAll, captureAll } from './saved-stack.ts';
+import { type StatefulServer, parseSaved, prepareAll, captureAll } from './saved-stack.ts';
 
 /** A fake server that accepts any state without a `bad` field. */
-function holder(name: string): Holder & { held: object; changes: number } {
+function holder(name: string): StatefulServer & { held: object; changes: number } {
   const own = {
     held: { is: `${name} at first` } as object,
     changes: 0,

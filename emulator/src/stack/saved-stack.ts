@@ -2,7 +2,7 @@
 import type { State } from '../faults/restart.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { mapSteps, runInTurns } from '../steps.ts';
-import { SERVICES, type Service, TITLE } from './services.ts';
+import { SERVICES, type Service, SERVICE_TITLES } from './services.ts';
 
 export type SavedStack = Readonly<{
   version: 1;
@@ -24,51 +24,56 @@ export class StateError extends Error {
 }
 
 /** The part of a server that saves and restores its state. */
-export type Holder = State;
-export type Holders = Readonly<Partial<Record<Service, Holder>>>;
+export type StatefulServer = State;
+export type StatefulServers = Readonly<Partial<Record<Service, StatefulServer>>>;
 
 /**
  * The latest time that the clock may be set to. The clock keeps running from there, so this leaves one year before the
  * limit of Google's timestamps (https://protobuf.dev/reference/protobuf/google.protobuf/#timestamp). It is also within
  * the range of a Date.
  */
-export const LATEST_MS = Date.UTC(9999, 0, 1);
+export const MAX_CLOCK_MS = Date.UTC(9999, 0, 1);
 
 /** Captures the state of all servers. Long lists are iterators. */
-export function captureAll(holders: Holders, now: number): SavedStack {
+export function captureAll(servers: StatefulServers, now: number): SavedStack {
   const parts = SERVICES.flatMap((name) => {
-    const holder = holders[name];
-    return holder === undefined ? [] : [[name, holder.capture()] as const];
+    const server = servers[name];
+    return server === undefined ? [] : [[name, server.capture()] as const];
   });
   return { version: 1, now, ...Object.fromEntries(parts) };
 }
 
 /** Validates the top level of a saved state. Throws a one-line error that names the invalid field. */
-export function parseSaved(saved: unknown, holders: Holders): SavedStack {
+export function parseSaved(saved: unknown, servers: StatefulServers): SavedStack {
   if (typeof saved !== 'object' || saved === null || Array.isArray(saved)) {
-    throw new Error(`The saved state is ${shown(saved)}. Expected: an object returned by save().`);
+    throw new Error(`The saved state is ${previewValue(saved)}. Expected: an object returned by save().`);
   }
   const { version, now, ...parts } = saved as Readonly<Record<string, unknown>>;
-  if (version !== 1) throw new Error(`version is ${shown(version)}. Expected: 1.`);
-  if (typeof now !== 'number' || !(now >= 0 && now <= LATEST_MS)) {
-    throw new Error(`now is ${shown(now)}. Expected: milliseconds since the epoch, before the year 9999.`);
+  if (version !== 1) throw new Error(`version is ${previewValue(version)}. Expected: 1.`);
+  if (typeof now !== 'number' || !(now >= 0 && now <= MAX_CLOCK_MS)) {
+    throw new Error(
+      `now is ${previewValue(now)}. Expected: milliseconds since the epoch, before the year 9999.`,
+    );
   }
   for (const [name, part] of Object.entries(parts)) {
     if (typeof part !== 'object' || part === null)
-      throw new Error(`${name} is ${shown(part)}. Expected: an object.`);
+      throw new Error(`${name} is ${previewValue(part)}. Expected: an object.`);
     if (name === 'functions') {
-      const [bad, url] = Object.entries(part).find(([, value]) => typeof value !== 'string') ?? [];
-      if (bad !== undefined) throw new Error(`functions.${bad} is ${shown(url)}. Expected: a string.`);
+      const [invalidName, url] = Object.entries(part).find(([, value]) => typeof value !== 'string') ?? [];
+      if (invalidName !== undefined)
+        throw new Error(`functions.${invalidName} is ${previewValue(url)}. Expected: a string.`);
       continue;
     }
-    const service = SERVICES.find((known) => known === name);
+    const service = SERVICES.find((candidate) => candidate === name);
     if (service === undefined) {
       throw new Error(
         `${name} is an unknown field. Expected: version, now, ${SERVICES.join(', ')}, functions.`,
       );
     }
-    if (holders[service] === undefined) {
-      throw new Error(`${name} contains ${TITLE[service]} data, but this stack does not run that service.`);
+    if (servers[service] === undefined) {
+      throw new Error(
+        `${name} contains ${SERVICE_TITLES[service]} data, but this stack does not run that service.`,
+      );
     }
   }
   return saved as SavedStack;
@@ -80,14 +85,14 @@ export function parseSaved(saved: unknown, holders: Holders): SavedStack {
  * saved time if that is in the future.
  */
 export async function prepareAll(
-  holders: Holders,
+  servers: StatefulServers,
   clock: MovableClock,
   saved: SavedStack,
 ): Promise<() => Promise<void>> {
   const parts = await runInTurns(
     mapSteps(SERVICES, function* (name) {
       try {
-        return holders[name] && (yield* holders[name].prepare(saved[name]));
+        return servers[name] && (yield* servers[name].prepare(saved[name]));
       } catch (error) {
         const text = error instanceof Error ? error.message : String(error);
         throw new Error(text.startsWith(name) ? text : `${name}: ${text}`, { cause: error });
@@ -100,4 +105,4 @@ export async function prepareAll(
     });
 }
 
-const shown = (value: unknown): string => (JSON.stringify(value) ?? String(value)).slice(0, 100);
+const previewValue = (value: unknown): string => (JSON.stringify(value) ?? String(value)).slice(0, 100);

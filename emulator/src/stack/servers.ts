@@ -6,18 +6,18 @@ import { startCloudTasks } from '../cloud-tasks/index.ts';
 import type { Faults } from '../faults/index.ts';
 import { type FirestoreOptions, startFirestore } from '../firestore/index.ts';
 import { assertFree } from '../edge/grpc-server.ts';
-import type { CallerNow } from '../iam/methods.ts';
+import type { GetCaller } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { startPubsub } from '../pubsub/index.ts';
 import type { Looks } from './looks.ts';
-import { listens } from './child.ts';
+import { isPortListening } from './child.ts';
 import type { Closers } from './closers.ts';
-import type { Holder } from './saved-stack.ts';
-import { type Ports, type Service, SERVICES, TITLE } from './services.ts';
+import type { StatefulServer } from './saved-stack.ts';
+import { type Ports, type Service, SERVICES, SERVICE_TITLES } from './services.ts';
 
 /** A server that this package implements. */
-type Own = Holder &
+type BuiltInServer = StatefulServer &
   Readonly<{
     stats(): object;
     unimplemented(): Readonly<Record<string, number>>;
@@ -25,18 +25,18 @@ type Own = Holder &
     inFlight(): number;
   }>;
 
-type Served = Readonly<{
+type RunningService = Readonly<{
   /** `host:port`. */
   address: string;
   /** Absent for an external server, whose clock and state the stack cannot control. */
-  own?: Own;
+  own?: BuiltInServer;
   look?: Looks;
 }>;
 
-export type Servers = Readonly<Partial<Record<Service, Served>>>;
+export type Servers = Readonly<Partial<Record<Service, RunningService>>>;
 
 /** The services for which Google's emulators can replace this package's servers. */
-export type Replaceable = 'pubsub' | 'firestore';
+export type ReplaceableService = 'pubsub' | 'firestore';
 
 export type ServerSettings = Readonly<{
   services: ReadonlySet<Service>;
@@ -50,7 +50,7 @@ export type ServerSettings = Readonly<{
   /** The base URL of the App Engine service. */
   appEngine: string | undefined;
   /** Returns the IAM member whose permissions currently apply. Undefined if policies are never enforced. */
-  caller: CallerNow | undefined;
+  caller: GetCaller | undefined;
   /** Whether pushes, tasks and events may go to other machines. */
   remoteTargets: boolean;
   /** Whether a nack of a push pauses the whole subscription. */
@@ -58,21 +58,23 @@ export type ServerSettings = Readonly<{
   /** Whether to start Google's emulators instead of this package's servers. */
   official: boolean;
   /** The `host:port` of emulators that are already running. */
-  external: Readonly<Partial<Record<Replaceable, string>>>;
+  external: Readonly<Partial<Record<ReplaceableService, string>>>;
 }>;
 
 export async function startServers(settings: ServerSettings, closers: Closers): Promise<Servers> {
-  const chosen = SERVICES.filter((service) => settings.services.has(service));
+  const selectedServices = SERVICES.filter((service) => settings.services.has(service));
   // Check all ports first, so that a port conflict is reported before anything has started.
   await Promise.all(
-    chosen
+    selectedServices
       .map((service) => settings.ports[service])
       .filter(Boolean)
       .map(assertFree),
   );
   // Wait for all servers even if one fails, so that they can all be closed.
   const started = await Promise.allSettled(
-    chosen.map(async (service) => [service, await start(service, settings, closers)] as const),
+    selectedServices.map(
+      async (service) => [service, await startService(service, settings, closers)] as const,
+    ),
   );
   return Object.fromEntries(
     started.map((each) => {
@@ -82,15 +84,21 @@ export async function startServers(settings: ServerSettings, closers: Closers): 
   );
 }
 
-async function start(service: Service, settings: ServerSettings, closers: Closers): Promise<Served> {
+async function startService(
+  service: Service,
+  settings: ServerSettings,
+  closers: Closers,
+): Promise<RunningService> {
   if (service === 'tasks') return startTasks(settings, closers);
   const address = settings.external[service];
-  if (address !== undefined) return external(service, address);
-  if (settings.official) return official(service, settings, closers);
-  return service === 'pubsub' ? startOwnPubsub(settings, closers) : startOwnFirestore(settings, closers);
+  if (address !== undefined) return connectExternal(service, address);
+  if (settings.official) return startOfficial(service, settings, closers);
+  return service === 'pubsub'
+    ? startBuiltInPubsub(settings, closers)
+    : startBuiltInFirestore(settings, closers);
 }
 
-async function startOwnPubsub(settings: ServerSettings, closers: Closers): Promise<Served> {
+async function startBuiltInPubsub(settings: ServerSettings, closers: Closers): Promise<RunningService> {
   const { ports, clock, identity, faults, caller, remoteTargets, log } = settings;
   const server = await closers.started(
     startPubsub({
@@ -107,7 +115,7 @@ async function startOwnPubsub(settings: ServerSettings, closers: Closers): Promi
   return { address: server.address, own: server, look: { pubsub: server.look } };
 }
 
-async function startOwnFirestore(settings: ServerSettings, closers: Closers): Promise<Served> {
+async function startBuiltInFirestore(settings: ServerSettings, closers: Closers): Promise<RunningService> {
   const { ports, clock, faults, log, firestore, remoteTargets } = settings;
   const server = await closers.started(
     startFirestore({
@@ -122,7 +130,7 @@ async function startOwnFirestore(settings: ServerSettings, closers: Closers): Pr
   return { address: server.address, own: server, look: { firestore: server.look } };
 }
 
-async function startTasks(settings: ServerSettings, closers: Closers): Promise<Served> {
+async function startTasks(settings: ServerSettings, closers: Closers): Promise<RunningService> {
   const { ports, clock, identity, faults, caller, remoteTargets, log, maxTaskBytes, appEngine } = settings;
   const server = await closers.started(
     startCloudTasks({
@@ -140,28 +148,30 @@ async function startTasks(settings: ServerSettings, closers: Closers): Promise<S
   return { address: server.address, own: server, look: { tasks: server.look } };
 }
 
-async function official(
-  service: Replaceable,
+async function startOfficial(
+  service: ReplaceableService,
   { ports, log }: ServerSettings,
   closers: Closers,
-): Promise<Served> {
+): Promise<RunningService> {
   const { startOfficialFirestore, startOfficialPubsub } = await import('../official/index.ts');
-  const startIt = service === 'pubsub' ? startOfficialPubsub : startOfficialFirestore;
+  const startEmulator = service === 'pubsub' ? startOfficialPubsub : startOfficialFirestore;
   const port = ports[service];
   const { address } = await closers.started(
-    startIt({ ...(port !== 0 && { port }), log: (line) => log(`[${service}] ${line}`) }),
+    startEmulator({ ...(port !== 0 && { port }), log: (line) => log(`[${service}] ${line}`) }),
   );
   return { address };
 }
 
-async function external(service: Replaceable, address: string): Promise<Served> {
+async function connectExternal(service: ReplaceableService, address: string): Promise<RunningService> {
   const url = URL.canParse(`http://${address}`) ? new URL(`http://${address}`) : undefined;
   if (url === undefined || url.port === '' || url.host !== address.toLowerCase()) {
-    throw new Error(`The address of ${TITLE[service]} is ${JSON.stringify(address)}. Expected: host:port.`);
+    throw new Error(
+      `The address of ${SERVICE_TITLES[service]} is ${JSON.stringify(address)}. Expected: host:port.`,
+    );
   }
   // A literal address of version 6 is in brackets in a URL, and without them for a socket.
-  if (!(await listens(Number(url.port), url.hostname.replace(/^\[|\]$/g, '')))) {
-    throw new Error(`Could not connect to the ${TITLE[service]} emulator at ${address}.`);
+  if (!(await isPortListening(Number(url.port), url.hostname.replace(/^\[|\]$/g, '')))) {
+    throw new Error(`Could not connect to the ${SERVICE_TITLES[service]} emulator at ${address}.`);
   }
   return { address };
 }

@@ -2,18 +2,18 @@
 export const SERVICES = ['pubsub', 'firestore', 'tasks'] as const;
 export type Service = (typeof SERVICES)[number];
 
-export const TITLE = { pubsub: 'Pub/Sub', firestore: 'Firestore', tasks: 'Cloud Tasks' } as const;
+export const SERVICE_TITLES = { pubsub: 'Pub/Sub', firestore: 'Firestore', tasks: 'Cloud Tasks' } as const;
 
 export const DEFAULT_PROJECT = 'demo-project';
 
 /**
  * Returns the name if it is a valid project ID: letters, digits and hyphens, plus the dots and colons of legacy IDs.
- * Otherwise throws an error that starts with `place`.
+ * Otherwise throws an error that starts with `location`.
  */
-export function projectOf(name: string, place: string): string {
+export function projectOf(name: string, location: string): string {
   if (/^[a-z0-9][a-z0-9.:-]*$/i.test(name)) return name;
   throw new Error(
-    `${place} is ${JSON.stringify(name)}. Expected: letters, digits, hyphens, dots and colons.`,
+    `${location} is ${JSON.stringify(name)}. Expected: letters, digits, hyphens, dots and colons.`,
   );
 }
 
@@ -31,20 +31,20 @@ export type Ports = Readonly<Record<Listener, number>>;
 export const DEFAULT_PORT_BASE = 8700;
 
 /**
- * Resolves each listener's port: from `given`, else from `base`, else any free port. Throws an error that names an
+ * Resolves each listener's port: from `overrides`, else from `base`, else any free port. Throws an error that names an
  * invalid or duplicate port.
  */
-export function portsOf(given: PortOptions = {}, base?: number): Ports {
-  const used = new Map<number, string>();
+export function portsOf(overrides: PortOptions = {}, base?: number): Ports {
+  const listenerByPort = new Map<number, string>();
   const entries = LISTENERS.map((name, index) => {
-    const port = given[name] ?? (base === undefined ? 0 : base + index);
+    const port = overrides[name] ?? (base === undefined ? 0 : base + index);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
       throw new Error(`The ${name} port is ${port}. Expected: an integer from 0 (any free port) to 65535.`);
     }
-    const other = used.get(port);
-    if (port !== 0 && other !== undefined)
-      throw new Error(`Port ${port} is assigned to both ${other} and ${name}.`);
-    used.set(port, name);
+    const otherListener = listenerByPort.get(port);
+    if (port !== 0 && otherListener !== undefined)
+      throw new Error(`Port ${port} is assigned to both ${otherListener} and ${name}.`);
+    listenerByPort.set(port, name);
     return [name, port];
   });
   return Object.fromEntries(entries) as Ports;

@@ -1,6 +1,6 @@
 /** The clock that all of a stack's services share. It follows real time until you freeze or move it. */
 import type { MovableClock } from '../movable-clock.ts';
-import { LATEST_MS } from './saved-stack.ts';
+import { MAX_CLOCK_MS } from './saved-stack.ts';
 import { UnsupportedError } from './services.ts';
 
 export type StackClock = Readonly<{
@@ -22,7 +22,7 @@ export type StackClock = Readonly<{
 
 /** `afterMove` is awaited at the end of each move. */
 export function stackClock(clock: MovableClock, afterMove: () => Promise<void>): StackClock {
-  const moved = async (move: Promise<number>): Promise<number> => {
+  const finishMove = async (move: Promise<number>): Promise<number> => {
     const fired = await move;
     await afterMove();
     return fired;
@@ -32,27 +32,27 @@ export function stackClock(clock: MovableClock, afterMove: () => Promise<void>):
     isFrozen: clock.isFrozen,
     freeze: clock.freeze,
     resume: clock.resume,
-    advance: async (milliseconds) => moved(clock.advance(withinYears(clock, milliseconds))),
-    runUntilIdle: async (limitMs) => moved(clock.runUntilIdle(withinYears(clock, limitMs))),
+    advance: async (milliseconds) => finishMove(clock.advance(checkMoveInRange(clock, milliseconds))),
+    runUntilIdle: async (limitMs) => finishMove(clock.runUntilIdle(checkMoveInRange(clock, limitMs))),
   };
 }
 
-function withinYears(clock: MovableClock, milliseconds: number): number {
-  if (clock.now() + milliseconds <= LATEST_MS) return milliseconds;
+function checkMoveInRange(clock: MovableClock, milliseconds: number): number {
+  if (clock.now() + milliseconds <= MAX_CLOCK_MS) return milliseconds;
   throw new RangeError('The clock cannot move past the start of the year 9999.');
 }
 
 /** Returns a clock that cannot be frozen or moved, for a stack in which some server uses its own real-time clock. */
 export function realTimeOnly(clock: MovableClock, reason: string): StackClock {
-  const refuse = (): never => {
+  const throwUnsupported = (): never => {
     throw new UnsupportedError(`The clock cannot be frozen or moved, because ${reason}.`);
   };
   return {
     now: clock.now,
     isFrozen: () => false,
-    freeze: refuse,
+    freeze: throwUnsupported,
     resume: () => undefined,
-    advance: async () => refuse(),
-    runUntilIdle: async () => refuse(),
+    advance: async () => throwUnsupported(),
+    runUntilIdle: async () => throwUnsupported(),
   };
 }

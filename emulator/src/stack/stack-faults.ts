@@ -3,7 +3,7 @@ import type { Faults } from '../faults/index.ts';
 import { PlanError } from '../faults/checked.ts';
 import { parsePlan } from '../faults/parse-plan.ts';
 import type { Servers } from './servers.ts';
-import { TITLE, UnsupportedError } from './services.ts';
+import { SERVICE_TITLES, UnsupportedError } from './services.ts';
 
 export type StackFaults = Pick<
   Faults,
@@ -15,21 +15,21 @@ export function stackFaults(faults: Faults, servers: Servers): Faults {
   return {
     ...faults,
     set(plan) {
-      assertFaultsOf(servers, plan);
+      assertFaultsSupported(servers, plan);
       faults.set(plan);
     },
   };
 }
 
 /** Validates a plan against the running services, as `set` does, without applying it. */
-export function assertFaultsOf(servers: Servers, plan: unknown): void {
+export function assertFaultsSupported(servers: Servers, plan: unknown): void {
   for (const [index, { service }] of parsePlan(plan).rules.entries()) {
-    const served = servers[service];
-    const at = `rules[${index}].service is "${service}"`;
-    if (served === undefined) throw new PlanError(`${at}, which this stack does not run.`);
-    if (served.own === undefined) {
+    const server = servers[service];
+    const errorPrefix = `rules[${index}].service is "${service}"`;
+    if (server === undefined) throw new PlanError(`${errorPrefix}, which this stack does not run.`);
+    if (server.own === undefined) {
       throw new UnsupportedError(
-        `${at}, but ${TITLE[service]} runs on an external emulator, which does not support faults.`,
+        `${errorPrefix}, but ${SERVICE_TITLES[service]} runs on an external emulator, which does not support faults.`,
       );
     }
   }

@@ -1,7 +1,7 @@
 /** The options of `startStack`. */
 import type { FirestoreOptions, Trigger } from '../firestore/index.ts';
 import type { Seed } from '../seed/seed.ts';
-import type { Replaceable } from './servers.ts';
+import type { ReplaceableService } from './servers.ts';
 import { type PortOptions, projectOf, type Service, SERVICES } from './services.ts';
 
 export type StackOptions<S extends Service = Service> = Readonly<{
@@ -46,7 +46,7 @@ export type StackOptions<S extends Service = Service> = Readonly<{
    */
   official?: boolean;
   /** The `host:port` of running emulators to use instead of this package's. The limits of `official` apply. */
-  external?: Readonly<Partial<Record<Replaceable, string>>>;
+  external?: Readonly<Partial<Record<ReplaceableService, string>>>;
 }>;
 
 /** Throws an error that names the `caller` option if it is not a valid IAM member. */
@@ -67,9 +67,9 @@ export function chosenServices({
   official,
   external,
 }: StackOptions): ReadonlySet<Service> {
-  const known: readonly string[] = SERVICES;
-  const unknown = services.find((name) => !known.includes(name));
-  if (unknown !== undefined || services.length === 0) {
+  const validServices: readonly string[] = SERVICES;
+  const unknownService = services.find((name) => !validServices.includes(name));
+  if (unknownService !== undefined || services.length === 0) {
     throw new Error(
       `services is ${JSON.stringify(services)}. Expected: one or more of ${SERVICES.join(', ')}.`,
     );

@@ -22,10 +22,10 @@ export type TopologyOptions = Omit<StackOptions, 'services' | 'project' | 'appEn
     /** Returns further Firestore triggers, once the functions have their ports. */
     functionTriggers?: (urls: FunctionUrls) => readonly Trigger[];
     /** External stores that the stack does not control. If set, the state cannot be saved, loaded or reset. */
-    outside?: OutsideStores;
+    outside?: ExternalStores;
   }>;
 
-type OutsideStores = Readonly<{
+type ExternalStores = Readonly<{
   /** Completes the sentence "Cannot save the state, because …". */
   unsavable: string;
   addresses: Readonly<{ postgres?: string }>;
@@ -66,12 +66,12 @@ export async function startTopology(
       secrets: { FIRESTORE_DATABASE: database, COLLECTION_PREFIX: prefix, ...outside?.secrets },
       adopt: (saved) => adoptState(saved, topology, urls.functions, control),
       ...(outside && { unsavable: outside.unsavable }),
-      async start(addresses, closers, log, sight) {
+      async start(addresses, closers, log, view) {
         control = addresses.control;
         programs = await startPrograms(
           { topology, urls, addresses, log, outcomes, isolate, swept },
           closers,
-          sight,
+          view,
         );
         return programs.extended;
       },

@@ -1,7 +1,7 @@
 /** The control API's state routes: `GET /state`, `POST /reset`, `GET /save` and `POST /load`. */
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { RestAnswer } from '../edge/rest-error.ts';
+import type { RestResponse } from '../edge/rest-error.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import { toUtf8 } from '../input/index.js';
 import { parseLargeJson } from '../large-json.ts';
@@ -20,51 +20,52 @@ const METHODS: Readonly<Record<string, 'GET' | 'POST'>> = {
 
 /** Loads and resets run in the order in which their bodies arrived: a reset would otherwise overtake a long parse. */
 export function stateApi(stack: StatePorts): RestHandler {
-  let last: Promise<RestAnswer | undefined> = Promise.resolve(undefined);
+  let requestQueue: Promise<RestResponse | undefined> = Promise.resolve(undefined);
   return (method, path, _, body) => {
-    const answer = () => answerState(stack, method, path, body);
-    if (METHODS[path] !== 'POST') return answer();
-    last = last.then(answer);
-    return last;
+    const handle = () => handleStateRequest(stack, method, path, body);
+    if (METHODS[path] !== 'POST') return handle();
+    requestQueue = requestQueue.then(handle);
+    return requestQueue;
   };
 }
 
 /** Handles a state route. Returns undefined for any other path, and never rejects. */
-async function answerState(
+async function handleStateRequest(
   stack: StatePorts,
   method: string,
   path: string,
   body: Buffer,
-): Promise<RestAnswer | undefined> {
-  const wanted = Object.hasOwn(METHODS, path) ? METHODS[path] : undefined;
-  if (wanted === undefined) return undefined;
-  if (method !== wanted) return refusal(405, `${path} does not support ${method}. Expected: ${wanted}.`);
+): Promise<RestResponse | undefined> {
+  const expectedMethod = Object.hasOwn(METHODS, path) ? METHODS[path] : undefined;
+  if (expectedMethod === undefined) return undefined;
+  if (method !== expectedMethod)
+    return errorResponse(405, `${path} does not support ${method}. Expected: ${expectedMethod}.`);
   try {
     switch (path) {
       case '/state':
         return { status: 200, body: stack.state() };
       case '/save':
-        return { status: 200, body: Readable.from(inTurns(stack.saveAsText())) };
+        return { status: 200, body: Readable.from(yieldBetweenChunks(stack.saveAsText())) };
       case '/reset':
         await stack.reset();
         return { status: 200, body: {} };
       default:
-        await stack.load(await parsed(body));
+        await stack.load(await parseBody(body));
         return { status: 200, body: {} };
     }
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    if (error instanceof UnsupportedError) return refusal(501, text);
-    return refusal(path === '/load' ? 400 : 503, text);
+    if (error instanceof UnsupportedError) return errorResponse(501, text);
+    return errorResponse(path === '/load' ? 400 : 503, text);
   }
 }
 
 /** Yields to the event loop between chunks, so that the servers stay responsive however fast the client reads. */
-async function* inTurns(pieces: Iterable<string>): AsyncGenerator<string> {
-  for (const piece of pieces) yield await nextTurn(piece);
+async function* yieldBetweenChunks(chunks: Iterable<string>): AsyncGenerator<string> {
+  for (const chunk of chunks) yield await nextTurn(chunk);
 }
 
-async function parsed(body: Buffer): Promise<unknown> {
+async function parseBody(body: Buffer): Promise<unknown> {
   const utf8 = toUtf8(body, 'the body');
   try {
     return await runInTurns(parseLargeJson(utf8));
@@ -73,4 +74,4 @@ async function parsed(body: Buffer): Promise<unknown> {
   }
 }
 
-const refusal = (status: number, error: string): RestAnswer => ({ status, body: { error } });
+const errorResponse = (status: number, error: string): RestResponse => ({ status, body: { error } });

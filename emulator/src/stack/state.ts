@@ -1,7 +1,7 @@
 /** Builds the response of `GET /state`. */
 import type { Faults } from '../faults/index.ts';
 import type { MovableClock } from '../movable-clock.ts';
-import type { NotServed } from './not-served.ts';
+import type { UnservedPaths } from './not-served.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES } from './services.ts';
 import type { StackState } from './stack-types.ts';
@@ -10,14 +10,14 @@ export type StatePorts = Readonly<{
   addresses: () => object;
   clock: MovableClock;
   servers: Servers;
-  notServed: Pick<NotServed, 'counts'>;
+  notServed: Pick<UnservedPaths, 'counts'>;
   faults: Pick<Faults, 'log'>;
 }>;
 
 export function stateOf({ addresses, clock, servers, notServed, faults }: StatePorts): StackState {
   const nowMs = clock.now();
   const nextDueMs = clock.nextDueMs();
-  const all = Object.entries(servers);
+  const serverEntries = Object.entries(servers);
   return {
     addresses: addresses(),
     clock: {
@@ -26,7 +26,7 @@ export function stateOf({ addresses, clock, servers, notServed, faults }: StateP
       frozen: clock.isFrozen(),
       ...(nextDueMs !== undefined && { nextDueMs }),
     },
-    ...Object.fromEntries(all.map(([name, { own }]) => [name, own?.stats() ?? { external: true }])),
+    ...Object.fromEntries(serverEntries.map(([name, { own }]) => [name, own?.stats() ?? { external: true }])),
     unimplemented: Object.fromEntries(
       SERVICES.filter((name) => servers[name] !== undefined).map((name) => [
         name,

@@ -3,7 +3,7 @@
  * in flight. A function that is down is called again in the next round.
  */
 
-export type Sweeping = Readonly<{
+export type SweepScheduler = Readonly<{
   /** Counts the sweeps that are waiting for a response. */
   running(): number;
   /** Sweeps each function now and resolves when all have responded. */
@@ -16,13 +16,16 @@ export type Sweeping = Readonly<{
 }>;
 
 /** A round runs hundreds of queries, so a shorter interval would keep an idle stack's CPU busy. */
-export const SWEEP_EVERY_MS = 5_000;
+export const SWEEP_INTERVAL_MS = 5_000;
 
 /** `functions` maps the name of each function to sweep to its base URL. */
-export function startSweeping(functions: ReadonlyMap<string, string>, log: (line: string) => void): Sweeping {
+export function startSweeping(
+  functions: ReadonlyMap<string, string>,
+  log: (line: string) => void,
+): SweepScheduler {
   const stop = new AbortController();
   const running = new Set<string>();
-  const last = new Map<string, ReturnType<Sweeping['last']>>();
+  const lastSweeps = new Map<string, ReturnType<SweepScheduler['last']>>();
   let isPaused = false;
   const sweep = async ([name, url]: readonly [string, string]): Promise<void> => {
     running.add(name);
@@ -39,22 +42,22 @@ export function startSweeping(functions: ReadonlyMap<string, string>, log: (line
       if (!stop.signal.aborted) log(`[sweep] ${name} could not be reached: ${String(error)}`);
     } finally {
       running.delete(name);
-      last.set(name, { at: performance.now(), hasFailed });
+      lastSweeps.set(name, { at: performance.now(), hasFailed });
     }
   };
-  const once = async (): Promise<void> => {
+  const sweepAll = async (): Promise<void> => {
     if (isPaused) return;
     await Promise.all([...functions].filter(([name]) => !running.has(name)).map(sweep));
   };
   // Use real time, or moving the clock by a month would run half a million sweeps.
-  const timer = setInterval(() => void once(), SWEEP_EVERY_MS);
+  const timer = setInterval(() => void sweepAll(), SWEEP_INTERVAL_MS);
   return {
     running: () => running.size,
-    once,
-    last: (name) => last.get(name),
+    once: sweepAll,
+    last: (name) => lastSweeps.get(name),
     isPaused: () => isPaused,
-    setPaused(wanted) {
-      isPaused = wanted;
+    setPaused(paused) {
+      isPaused = paused;
     },
     async close() {
       clearInterval(timer);

@@ -40,7 +40,7 @@ export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
   const derived = deriveTopology({ ...config, desk: keepDeadLetters }, NAMING);
   const functions = derived.functions.map((each) => localFunction(each, profile));
   const retry = hasRetryPolicy ? { retry: FAST_RETRY } : {};
-  const toDesk = {
+  const deskSubscription = {
     ...pullSubscription(DEAD_LETTERS, false),
     name: `${DEAD_LETTERS}-desk`,
     ackDeadlineSeconds: 90,
@@ -61,19 +61,22 @@ export function toolkitTopology(profile: ToolkitProfile): LocalTopology {
     ...derived,
     topics: derived.topics.filter(({ name }) => subscriptions.some(({ topic }) => topic === name)),
     subscriptions,
-    deskSubscriptions: keepDeadLetters ? [{ ...toDesk, ...retry }] : [],
+    deskSubscriptions: keepDeadLetters ? [{ ...deskSubscription, ...retry }] : [],
     functions,
     ...(republisher && { republisher: { ...republisher, variables: withoutLimits(republisher.variables) } }),
   };
 }
 
-function localFunction(each: DerivedFunction, { sagas, claimStore }: ToolkitProfile): DerivedFunction {
-  const keepsClaims = each.kind === 'dedup' || each.kind === 'pipeline';
+function localFunction(
+  derivedFunction: DerivedFunction,
+  { sagas, claimStore }: ToolkitProfile,
+): DerivedFunction {
+  const usesClaims = derivedFunction.kind === 'dedup' || derivedFunction.kind === 'pipeline';
   return {
-    ...each,
+    ...derivedFunction,
     // `--sagas` can name any steps, so their topics are left to the user.
-    ...(each.kind === 'saga' && { module: sagas, targets: [] }),
-    variables: { ...withoutLimits(each.variables), ...(keepsClaims && claimStore) },
+    ...(derivedFunction.kind === 'saga' && { module: sagas, targets: [] }),
+    variables: { ...withoutLimits(derivedFunction.variables), ...(usesClaims && claimStore) },
   };
 }
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { programPath } from '../assets.ts';
 import type { FunctionKind } from '../config-file/index.ts';
-import { type JobsDatabase, migrated, startDatabase } from '../postgres/jobs-database.ts';
+import { type JobsDatabase, runMigrations, startDatabase } from '../postgres/jobs-database.ts';
 import type { FunctionControl } from './programs.ts';
 import { assertRedis } from './redis-check.ts';
 import type { StackOptions } from './stack-options.ts';
@@ -17,7 +17,7 @@ type FunctionName = FunctionKind;
 export const TOOLKIT_PORT_COUNT = portCount(5);
 
 /** The default collection of the outbox's rows. */
-const OUTBOX_ROWS = 'pubsub-guarantees-outbox-rows';
+const OUTBOX_COLLECTION = 'pubsub-guarantees-outbox-rows';
 
 export type ToolkitOptions = Omit<StackOptions, 'services' | 'project' | 'appEngine' | 'seed'> &
   Readonly<{
@@ -71,12 +71,13 @@ export type Toolkit = Omit<Stack, 'addresses'> &
  * program fails to start or Redis or Postgres is unreachable.
  */
 export async function startToolkit(options: ToolkitOptions = {}): Promise<Toolkit> {
-  const { jobs = false, ...without } = options;
-  const isForClaims = without.store === 'postgres' && without.postgresUrl === undefined;
-  if (!jobs && !isForClaims) return started(without);
+  const { jobs = false, ...optionsWithoutJobs } = options;
+  const needsClaimsDatabase =
+    optionsWithoutJobs.store === 'postgres' && optionsWithoutJobs.postgresUrl === undefined;
+  if (!jobs && !needsClaimsDatabase) return startWithStores(optionsWithoutJobs);
   const database = await startDatabase(jobs ? '--jobs' : '--store postgres', jobs);
   try {
-    const toolkit = await started(without, database);
+    const toolkit = await startWithStores(optionsWithoutJobs, database);
     const close = async (): Promise<void> => {
       try {
         await toolkit.close();
@@ -91,32 +92,35 @@ export async function startToolkit(options: ToolkitOptions = {}): Promise<Toolki
   }
 }
 
-async function started(options: Omit<ToolkitOptions, 'jobs'>, database?: JobsDatabase): Promise<Toolkit> {
-  const { store = 'firestore', redisUrl, postgresUrl = database?.url, ...more } = options;
+async function startWithStores(
+  options: Omit<ToolkitOptions, 'jobs'>,
+  database?: JobsDatabase,
+): Promise<Toolkit> {
+  const { store = 'firestore', redisUrl, postgresUrl = database?.url, ...optionsWithoutStore } = options;
   const {
     sagas = programPath('exampleSagas'),
     outboxTrigger = false,
     keepDeadLetters = false,
     ...rest
-  } = more;
-  let claims: OutsideClaims | undefined;
-  if (store === 'redis') claims = await claimsInRedis(redisUrl);
-  if (store === 'postgres') claims = await claimsInPostgres(postgresUrl, options.log);
+  } = optionsWithoutStore;
+  let claims: ExternalClaimStore | undefined;
+  if (store === 'redis') claims = await useRedisClaims(redisUrl);
+  if (store === 'postgres') claims = await usePostgresClaims(postgresUrl, options.log);
   const topology = toolkitTopology({
     sagas,
     keepDeadLetters,
     hasRetryPolicy: options.official !== true && options.external?.pubsub === undefined,
     claimStore: { ...claims?.variables, ...claims?.secrets },
   });
-  const outside = claims?.where ?? (database && 'the jobs are in Postgres');
+  const unsavableReason = claims?.where ?? (database && 'the jobs are in Postgres');
   const running = await startTopology(topology, {
     ...rest,
     // Terraform's `outbox_trigger` creates the same trigger, which targets a function that runs the relay.
     functionTriggers: (urls) =>
-      outboxTrigger ? [{ collection: OUTBOX_ROWS, url: `${urlOfFunction('saga', urls)}/outbox` }] : [],
-    ...(outside !== undefined && {
+      outboxTrigger ? [{ collection: OUTBOX_COLLECTION, url: `${urlOfFunction('saga', urls)}/outbox` }] : [],
+    ...(unsavableReason !== undefined && {
       outside: {
-        unsavable: `${outside}`,
+        unsavable: `${unsavableReason}`,
         addresses: database === undefined ? {} : { postgres: database.url },
         secrets: claims?.secrets ?? {},
       },
@@ -129,13 +133,13 @@ async function started(options: Omit<ToolkitOptions, 'jobs'>, database?: JobsDat
  * An external claim store. It outlives the stack, whose topics and messages are new on every run, so each run uses its
  * own namespace.
  */
-type OutsideClaims = Readonly<{
+type ExternalClaimStore = Readonly<{
   where: string;
   variables: Readonly<Record<string, string>>;
   secrets: Readonly<Record<string, string>>;
 }>;
 
-async function claimsInRedis(url: string | undefined): Promise<OutsideClaims> {
+async function useRedisClaims(url: string | undefined): Promise<ExternalClaimStore> {
   await assertRedis(url);
   return {
     where: 'the claims are in Redis',
@@ -144,12 +148,15 @@ async function claimsInRedis(url: string | undefined): Promise<OutsideClaims> {
   };
 }
 
-async function claimsInPostgres(url: string | undefined, log: ToolkitOptions['log']): Promise<OutsideClaims> {
+async function usePostgresClaims(
+  url: string | undefined,
+  log: ToolkitOptions['log'],
+): Promise<ExternalClaimStore> {
   // `claims migrate` checks the rest of the URL.
   if (url === undefined || !/^postgres(?:ql)?:\/\/\S/.test(url))
     throw new Error('--postgres-url is not a Postgres URL. Expected: postgresql://user@host:5432/database.');
   const schema = `claims_${randomUUID().slice(0, 8)}`;
-  await migrated('claims', url, schema);
+  await runMigrations('claims', url, schema);
   log?.(`Deduplication claims are in the Postgres schema ${schema}. All other state is in Firestore.`);
   return {
     where: 'the claims are in Postgres',

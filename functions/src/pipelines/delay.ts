@@ -1,15 +1,15 @@
 /** `delay`: each message is forwarded when it is due. */
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { forwarding, type Stages } from './forwarding.ts';
-import { later, laterSweeps } from './later.ts';
+import { forwardingHandler, type Stages } from './forwarding.ts';
+import { delayStage, delaySweeps } from './later.ts';
 import type { Pipeline } from './pipeline.ts';
 
 export const delayPipeline = (config: Config, ports: Ports, policies: Stages): Pipeline => ({
-  handler: forwarding(
+  handler: forwardingHandler(
     config,
     ports,
-    policies.debounce ? policies : { ...policies, later: later(config, ports) },
+    policies.debounce ? policies : { ...policies, later: delayStage(config, ports) },
   ),
-  sweeps: laterSweeps(ports),
+  sweeps: delaySweeps(ports),
 });

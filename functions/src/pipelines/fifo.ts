@@ -3,11 +3,14 @@ import { batchForwarding } from 'pubsub-guarantees/internal/publish/deferred';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import type { Stages } from './forwarding.ts';
-import { needed } from './needed.ts';
-import { ordered } from './ordered.ts';
+import { requireDefined } from './needed.ts';
+import { orderedPipeline } from './ordered.ts';
 import type { Pipeline } from './pipeline.ts';
 
 export function fifoPipeline(config: Config, ports: Ports, policies: Stages): Pipeline {
-  const { publisher, allow } = batchForwarding(ports.publisher, needed(config.targetTopic, 'target topic'));
-  return ordered(config, { ...ports, publisher }, policies, allow);
+  const { publisher, allow } = batchForwarding(
+    ports.publisher,
+    requireDefined(config.targetTopic, 'target topic'),
+  );
+  return orderedPipeline(config, { ...ports, publisher }, policies, allow);
 }

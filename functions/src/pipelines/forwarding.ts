@@ -9,20 +9,20 @@ import { checkAttributes, type AppliedOption } from 'pubsub-guarantees/attribute
 import { forward } from 'pubsub-guarantees/publish';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { needed } from './needed.ts';
+import { requireDefined } from './needed.ts';
 
 export type Stages = Omit<GuardedOptions, 'publisher' | 'deadLetterTopic' | 'attributes'>;
 
-export const forwarding = (config: Config, ports: Ports, stages: Stages): GuardedHandler =>
-  guarded(forward(needed(config.targetTopic, 'target topic')), {
+export const forwardingHandler = (config: Config, ports: Ports, stages: Stages): GuardedHandler =>
+  guarded(forward(requireDefined(config.targetTopic, 'target topic')), {
     publisher: ports.publisher,
     deadLetterTopic: config.deadLetterTopic,
-    attributes: attributesChecked(config, ports),
+    attributes: attributeCheckStage(config, ports),
     ...stages,
   });
 
 /** Reports delivery attributes that this function does not apply, because the publisher may expect it to. */
-export function attributesChecked(
+export function attributeCheckStage(
   { name, strictAttributes: strict }: Config,
   { clock }: Pick<Ports, 'clock'>,
 ): Middleware {

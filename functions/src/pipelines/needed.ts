@@ -2,8 +2,8 @@
 import { ConfigError } from 'pubsub-guarantees/internal';
 
 /** Throws ConfigError if the value is undefined. */
-export function needed<Value>(value: Value | undefined, what: string): Value {
+export function requireDefined<Value>(value: Value | undefined, description: string): Value {
   if (value === undefined)
-    throw new ConfigError('NOT_CONNECTED', `This function cannot start without its ${what}.`);
+    throw new ConfigError('NOT_CONNECTED', `This function cannot start without its ${description}.`);
   return value;
 }

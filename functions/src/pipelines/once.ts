@@ -3,14 +3,14 @@ import type { Middleware } from 'pubsub-guarantees/internal';
 import { dedup } from 'pubsub-guarantees/dedup';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { needed } from './needed.ts';
+import { requireDefined } from './needed.ts';
 
-export function once(config: Config, ports: Ports): Middleware {
+export function dedupStage(config: Config, ports: Ports): Middleware {
   const {
     redisUrl: _client,
     redisPrefix: _prefix,
     postgres: _database,
     ...settings
-  } = needed(config.dedup, 'deduplication settings');
-  return dedup(needed(ports.claims, 'claim store'), { clock: ports.clock, ...settings });
+  } = requireDefined(config.dedup, 'deduplication settings');
+  return dedup(requireDefined(ports.claims, 'claim store'), { clock: ports.clock, ...settings });
 }

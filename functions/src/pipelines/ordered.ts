@@ -4,25 +4,25 @@ import type { Middleware } from 'pubsub-guarantees/internal';
 import { orderedDelivery } from 'pubsub-guarantees/order';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { forwarding, type Stages } from './forwarding.ts';
-import { needed } from './needed.ts';
+import { forwardingHandler, type Stages } from './forwarding.ts';
+import { requireDefined } from './needed.ts';
 import type { Pipeline } from './pipeline.ts';
 import { payloadSweep } from './sweeps.ts';
 
-/** `stages` is the function's other middleware. `prepare` wraps each handler that a stream runs. */
-export function ordered(
+/** `stages` is the function's other middleware. `wrapHandler` wraps each handler that a stream runs. */
+export function orderedPipeline(
   config: Config,
   ports: Ports,
   stages: Omit<Stages, 'inOrder'>,
-  prepare: Middleware = (handler) => handler,
+  wrapHandler: Middleware = (handler) => handler,
 ): Pipeline {
   const { gap, start, lease, maxAttempts, onPoison, onGap, onUnknownStale, scope, fastHold } = config.order;
-  const streams = orderedDelivery(needed(ports.streams, 'stream store'), {
+  const streams = orderedDelivery(requireDefined(ports.streams, 'stream store'), {
     clock: ports.clock,
     streamScope: scope,
     lease,
-    start: start === 'counter' ? needed(ports.counters, 'counter store') : start,
-    retry: { maxAttempts: maxAttempts },
+    start: start === 'counter' ? requireDefined(ports.counters, 'counter store') : start,
+    retry: { maxAttempts },
     onPoison,
     onGap,
     gap: { timeout: gap.timeout, ...(ports.outbox !== undefined && { repair: ports.outbox.repair }) },
@@ -32,14 +32,14 @@ export function ordered(
     ...(ports.wakes !== undefined && { wake: ports.wakes.wake }),
     ...(ports.payloads !== undefined && { payloads: ports.payloads }),
   });
-  const handler = forwarding(config, ports, {
+  const handler = forwardingHandler(config, ports, {
     ...stages,
-    inOrder: (next) => streams.middleware(prepare(next)),
+    inOrder: (next) => streams.middleware(wrapHandler(next)),
   });
   return {
     handler,
-    sweeps: { order: streams.sweep(prepare(handler.inner)), ...payloadSweep(ports) },
-    wake: streams.wake(prepare(handler.inner)),
+    sweeps: { order: streams.sweep(wrapHandler(handler.inner)), ...payloadSweep(ports) },
+    wake: streams.wake(wrapHandler(handler.inner)),
     stop: streams.stop,
   };
 }

@@ -5,7 +5,7 @@ import type { Config } from '../config.ts';
 import type { PolicyConfig } from '../policy-config.ts';
 import { checkSelectors } from '../selector-check.ts';
 import type { Stages } from './forwarding.ts';
-import { needed } from './needed.ts';
+import { requireDefined } from './needed.ts';
 
 export function functionPolicies(policies: PolicyConfig, config: Config, ports: Ports): Stages {
   checkSelectors(policies);
@@ -13,14 +13,14 @@ export function functionPolicies(policies: PolicyConfig, config: Config, ports: 
   const stages = policyStages(policies, {
     clock,
     delaying: () => ({
-      queue: needed(ports.tasks, 'task queue'),
-      topic: needed(policies.returns, 'return topic').topic,
-      ledger: needed(ports.ledger, 'schedule ledger'),
+      queue: requireDefined(ports.tasks, 'task queue'),
+      topic: requireDefined(policies.returns, 'return topic').topic,
+      ledger: requireDefined(ports.ledger, 'schedule ledger'),
       ...(payloads !== undefined && { payloads }),
     }),
     versions: () => ({
-      store: needed(ports.versions, 'version store'),
-      lease: needed(config.dedup, 'deduplication settings').lease,
+      store: requireDefined(ports.versions, 'version store'),
+      lease: requireDefined(config.dedup, 'deduplication settings').lease,
     }),
   });
   return { ...stages, ...(policies.returns && { returnSubscription: policies.returns.subscription }) };

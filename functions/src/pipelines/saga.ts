@@ -4,9 +4,9 @@ import { inbox } from 'pubsub-guarantees/dedup';
 import { orchestrator, sweepSagas } from 'pubsub-guarantees/sagas';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { attributesChecked } from './forwarding.ts';
-import { later, laterSweeps, retryLaterStage } from './later.ts';
-import { needed } from './needed.ts';
+import { attributeCheckStage } from './forwarding.ts';
+import { delayStage, delaySweeps, retryLaterStage } from './later.ts';
+import { requireDefined } from './needed.ts';
 import type { Pipeline } from './pipeline.ts';
 
 /**
@@ -22,10 +22,10 @@ const leaveToRelay: Middleware = (next) => async (message, context) => {
 /** `retryLater` wraps the inbox, so that a busy instance or an unknown saga version uses no delivery attempts. */
 export function sagaPipeline(config: Config, ports: Ports): Pipeline {
   const { publisher, clock } = ports;
-  const { topic } = needed(config.saga, 'saga topic');
-  const { definitions, store, inbox: claims } = needed(ports.sagas, 'saga store');
-  const { lease, retention, onConflict } = needed(config.dedup, 'deduplication settings');
-  const handled = inbox(claims, {
+  const { topic } = requireDefined(config.saga, 'saga topic');
+  const { definitions, store, inbox: claims } = requireDefined(ports.sagas, 'saga store');
+  const { lease, retention, onConflict } = requireDefined(config.dedup, 'deduplication settings');
+  const inboxHandler = inbox(claims, {
     clock,
     publisher,
     lease,
@@ -34,13 +34,13 @@ export function sagaPipeline(config: Config, ports: Ports): Pipeline {
     ...(onConflict !== 'process' && { onConflict }),
   })(orchestrator(store, definitions, { topic }));
   return {
-    handler: guarded(compose(handled, ports.outbox === undefined ? [] : [leaveToRelay]), {
+    handler: guarded(compose(inboxHandler, ports.outbox === undefined ? [] : [leaveToRelay]), {
       publisher,
       deadLetterTopic: config.deadLetterTopic,
-      attributes: attributesChecked(config, ports),
+      attributes: attributeCheckStage(config, ports),
       retryLater: retryLaterStage(config, ports),
-      later: later(config, ports),
+      later: delayStage(config, ports),
     }),
-    sweeps: { sagas: sweepSagas(store, publisher, { topic, clock }), ...laterSweeps(ports) },
+    sweeps: { sagas: sweepSagas(store, publisher, { topic, clock }), ...delaySweeps(ports) },
   };
 }

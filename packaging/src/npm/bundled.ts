@@ -5,7 +5,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { COPIED, PREBUILT_DEPLOYABLES, PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
+import { COPIED_ASSETS, PREBUILT_DEPLOYABLES, PROGRAM_SOURCES } from '../../../emulator/src/assets.ts';
 import { type Files, inFolder, readFolder } from '../../../emulator/src/commands/package/files.ts';
 import { writeFiles } from '../../../emulator/src/commands/package/output-folder.ts';
 import { bundle } from '../bundle.ts';
@@ -20,7 +20,7 @@ export async function writeBundled(root: string, emulator: string): Promise<void
   const programs = await bundle(root, await readWorkspaces(root), PROGRAM_SOURCES);
   // Desk finds its files in the parent of its code's folder, as it does when it is deployed.
   const copied = [
-    ...Object.values(COPIED).map((path) => [path, path] as const),
+    ...Object.values(COPIED_ASSETS).map((path) => [path, path] as const),
     ...Object.entries(DESK.assets ?? {}),
   ];
   const files = new Map([

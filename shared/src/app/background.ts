@@ -27,13 +27,13 @@ export class Background {
   readonly #running = new Map<Promise<void>, Task>();
   /** How many times in a row each repeating task has failed. */
   readonly #failures = new WeakMap<Task, number>();
-  readonly #waiting = new AbortController();
-  readonly #working = new AbortController();
+  readonly #scheduleController = new AbortController();
+  readonly #runController = new AbortController();
 
   constructor(clock: AppClock, log: Log) {
     this.#clock = clock;
     this.#log = log;
-    setMaxListeners(0, this.#waiting.signal);
+    setMaxListeners(0, this.#scheduleController.signal);
   }
 
   /** Runs the task now and then every minute. A task that is already repeating is ignored. */
@@ -41,7 +41,7 @@ export class Background {
     const key = JSON.stringify([task.consumer, task.name]);
     if (this.#sweeps.has(key)) return;
     this.#sweeps.add(key);
-    const { signal } = this.#waiting;
+    const { signal } = this.#scheduleController;
     const loop = async (): Promise<void> => {
       while (!signal.aborted) {
         const startedMs = await untraced(() => this.#run(task));
@@ -53,7 +53,7 @@ export class Background {
 
   /** Runs the task once. It is lost if the process ends first, so a sweep must cover the same work. */
   runAt(atMs: number, task: Task): void {
-    const { signal } = this.#waiting;
+    const { signal } = this.#scheduleController;
     const waitAndRun = async (): Promise<void> => {
       await this.#clock.sleepUntil(atMs, signal);
       if (!signal.aborted) await untraced(() => this.#run(task));
@@ -63,7 +63,7 @@ export class Background {
 
   /** Starts no more tasks. Running tasks continue. */
   pause(): void {
-    this.#waiting.abort();
+    this.#scheduleController.abort();
   }
 
   /** After `pause`, resolves when the consumer's running tasks have ended. */
@@ -76,7 +76,7 @@ export class Background {
   /** Aborts the running tasks and waits for them. */
   async stop(): Promise<void> {
     this.pause();
-    this.#working.abort();
+    this.#runController.abort();
     await Promise.all(this.#running.keys());
   }
 
@@ -91,7 +91,7 @@ export class Background {
     const [clock, log] = [this.#clock, this.#log];
     const run = new AbortController();
     const cancelTimeout = clock.after(timeoutMs, () => run.abort());
-    const removeListener = onAbort(this.#working.signal, () => run.abort());
+    const removeListener = onAbort(this.#runController.signal, () => run.abort());
     const { signal } = run;
     let startedMs = clock.now();
     try {
@@ -104,7 +104,7 @@ export class Background {
       const failures = (this.#failures.get(task) ?? 0) + 1;
       this.#failures.set(task, failures);
       const text = `The ${name} failed. The next sweep retries.`;
-      if (!this.#working.signal.aborted) {
+      if (!this.#runController.signal.aborted) {
         if (failures < STALLED_AFTER_FAILURES) log.warn(text, fields);
         else reportStall(log, 'sweep', text, { ...fields, failures });
       }

@@ -3,7 +3,7 @@ import type { Log, LogFields } from '../core/log.ts';
 import { escapeControls } from '../core/shown-value.ts';
 
 /** The acknowledgements that explain why a handler did not run. */
-const OUTCOMES: Readonly<Record<string, string>> = {
+const ACK_REASON_TEXTS: Readonly<Record<string, string>> = {
   duplicate: 'duplicate: acknowledged without running the handler',
   held: 'held until its stream continues',
   stale: 'stale: acknowledged without running the handler',
@@ -30,7 +30,7 @@ export function devLog(source: string, now: () => number): Log {
   }
   return {
     debug(_text, { reason, ...fields } = {}) {
-      const outcome = OUTCOMES[String(reason)];
+      const outcome = ACK_REASON_TEXTS[String(reason)];
       if (outcome !== undefined) write(outcome, fields);
     },
     info: write,
@@ -44,11 +44,11 @@ const REPORT_TIMEOUT_MS = 2_000;
 const MAX_OPEN_REPORTS = 16;
 
 /** Wraps a subscriber's log, so that the local stack at `control` gets the error of each failed delivery for Desk. */
-export function reportingFailures(log: Log, consumer: string, control: string): Log {
-  let open = 0;
+export function withFailureReports(log: Log, consumer: string, control: string): Log {
+  let openReports = 0;
   function report({ outcome, messageId, code, error }: LogFields = {}): void {
-    if (outcome === undefined || error === undefined || open >= MAX_OPEN_REPORTS) return;
-    open += 1;
+    if (outcome === undefined || error === undefined || openReports >= MAX_OPEN_REPORTS) return;
+    openReports += 1;
     void fetch(`${control}/deployment/failures`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -58,16 +58,16 @@ export function reportingFailures(log: Log, consumer: string, control: string): 
       .then((response) => response.arrayBuffer())
       // The log has the error too.
       .catch(() => undefined)
-      .finally(() => (open -= 1));
+      .finally(() => (openReports -= 1));
   }
-  const reporting = (level: 'warn' | 'error') => (text: string, fields?: LogFields) => {
+  const logAndReport = (level: 'warn' | 'error') => (text: string, fields?: LogFields) => {
     log[level](text, fields);
     report(fields);
   };
   return {
     ...(log.debug !== undefined && { debug: (text, fields) => log.debug?.(text, fields) }),
     info: (text, fields) => log.info(text, fields),
-    warn: reporting('warn'),
-    error: reporting('error'),
+    warn: logAndReport('warn'),
+    error: logAndReport('error'),
   };
 }

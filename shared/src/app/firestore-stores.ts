@@ -1,9 +1,9 @@
 /** The Firestore client of `guarantees()` and its stores, under the collection names that the functions use. */
 import { Firestore, type Transaction } from '@google-cloud/firestore';
 import type { Clock } from '../core/clock.ts';
-import { refusedAs } from '../core/errors.ts';
+import { describedOptionError } from '../core/errors.ts';
 import { firestoreClaims, firestoreInbox } from '../dedup/firestore/index.ts';
-import { givenProjectOf } from '../firestore/project.ts';
+import { tryProjectOf } from '../firestore/project.ts';
 import { GRPC_KEEPALIVE } from '../google/grpc-keepalive.ts';
 import { firestoreStreams } from '../order/firestore/index.ts';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
@@ -18,11 +18,12 @@ export type { Firestore, Transaction };
 export type Stores = ReturnType<typeof firestoreStores>;
 
 /** Creates a client on first use, unless the caller has given one. */
-export function firestoreStores(settings: Settings, given: Firestore | undefined, clock: Clock) {
+export function firestoreStores(settings: Settings, providedClient: Firestore | undefined, clock: Clock) {
   const { project, database, prefix, deployed } = settings;
-  let created: Firestore | undefined;
+  let createdClient: Firestore | undefined;
   const client = (): Firestore =>
-    given ?? (created ??= new Firestore({ projectId: project, databaseId: database, ...GRPC_KEEPALIVE }));
+    providedClient ??
+    (createdClient ??= new Firestore({ projectId: project, databaseId: database, ...GRPC_KEEPALIVE }));
   const options = (name: string) => ({ collection: `${prefix}-${name}`, clock });
   const outbox = () =>
     firestoreOutbox(client(), {
@@ -45,20 +46,20 @@ export function firestoreStores(settings: Settings, given: Firestore | undefined
     /** Throws ConfigError if the republisher would not find the schedules and large messages stored here. */
     assertSharedWithRepublisher(subscriber: string): void {
       if (deployed === undefined) return;
-      const own = {
-        project: givenProjectOf(client()) ?? deployed.project,
+      const actualNames = {
+        project: tryProjectOf(client()) ?? deployed.project,
         database: client().databaseId,
         prefix,
       };
-      if (describe(own) === describe(deployed)) return;
-      throw refusedAs(
+      if (describe(actualNames) === describe(deployed)) return;
+      throw describedOptionError(
         'firestore',
-        describe(own),
+        describe(actualNames),
         `${describe(deployed)}, where the republisher reads the delayed messages of "${subscriber}". ` +
           'Remove the option, or name your database under `database` in pubsub-guarantees.yaml',
       );
     },
-    close: async (): Promise<void> => created?.terminate(),
+    close: async (): Promise<void> => createdClient?.terminate(),
   };
 }
 

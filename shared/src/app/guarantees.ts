@@ -1,6 +1,6 @@
 /** One object for a program's subscribers, publishers and sagas. */
 import type { Duration } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { checkOptions, duration, log as aLog, port } from '../core/options.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
@@ -145,8 +145,8 @@ type Versions<Data> = readonly [Saga<Data>, ...SagaDefinition[]];
 function toVersions<Data>(definition: Saga<Data> | Versions<Data>): Versions<Data> {
   const versions: readonly unknown[] = [definition].flat();
   const name = propertyOf(versions[0], 'name');
-  const isVersion = (one: unknown): boolean =>
-    Array.isArray(propertyOf(one, 'plan')) && propertyOf(one, 'name') === name;
+  const isVersion = (version: unknown): boolean =>
+    Array.isArray(propertyOf(version, 'plan')) && propertyOf(version, 'name') === name;
   if (versions.length > 0 && versions.every(isVersion)) return versions as Versions<Data>;
-  throw refused('definition', definition, 'a saga from defineSaga, or a list of versions of one saga');
+  throw optionError('definition', definition, 'a saga from defineSaga, or a list of versions of one saga');
 }

@@ -1,5 +1,5 @@
 /** Applies the rules and the warnings of the config model to a subscriber that is about to start. */
-import { COMBINATION_RULES, evaluate, ownWarnings } from '../config/index.ts';
+import { COMBINATION_RULES, evaluate, consumerWarnings } from '../config/index.ts';
 import { invalidOption } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { Subscriber } from './settings.ts';
@@ -20,6 +20,7 @@ export function checkCombinations(subscriber: Subscriber): void {
 
 export function logWarnings(subscriber: Subscriber, log: Log): void {
   const { name, warnings } = subscriber;
-  const own = ownWarnings(name, settingsOf(subscriber)).map(({ text }) => text);
-  for (const text of [...own, ...warnings]) log.warn(text, { event: 'config_warning', consumer: name });
+  const modelWarnings = consumerWarnings(name, settingsOf(subscriber)).map(({ text }) => text);
+  for (const text of [...modelWarnings, ...warnings])
+    log.warn(text, { event: 'config_warning', consumer: name });
 }

@@ -1,6 +1,6 @@
 /** The Pub/Sub and Cloud Tasks clients of `guarantees()`. Each is created on first use. */
 import type { PubSub } from '@google-cloud/pubsub';
-import { refusedAs, TransientError } from '../core/errors.ts';
+import { describedOptionError, TransientError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import type { Log } from '../core/log.ts';
 import type { Emulators } from '../environment/index.ts';
@@ -63,7 +63,7 @@ export class Transport implements Publisher {
   queue(): TaskQueue {
     const { settings, emulators, clock } = this.#options;
     if (settings.delay === undefined) {
-      throw refusedAs(
+      throw describedOptionError(
         'delay',
         'not set',
         '{ queues, republisher }, which a subscriber with `later` requires',

@@ -14,7 +14,7 @@ import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
 import { emulators, type Environment, optional } from '../environment/index.ts';
 import type { ReceiveOptions, Receiver } from '../receive/pubsub.ts';
 import { Background, type Task } from './background.ts';
-import { devLog, reportingFailures } from './dev-log.ts';
+import { devLog, withFailureReports } from './dev-log.ts';
 import { type Firestore, firestoreStores, type Stores } from './firestore-stores.ts';
 import { checkCombinations, logWarnings } from './policies.ts';
 import { type PubSub, Transport } from './pubsub-transport.ts';
@@ -31,14 +31,19 @@ export type Consumer = Readonly<{
   stop?: () => Promise<void>;
 }>;
 
-type Given = Readonly<{ pubsub?: PubSub; firestore?: Firestore; log?: Log; closeTimeout?: Duration }>;
+type RuntimeOptions = Readonly<{
+  pubsub?: PubSub;
+  firestore?: Firestore;
+  log?: Log;
+  closeTimeout?: Duration;
+}>;
 
 /** The deadline after `closeTimeout`. With CLIENTS_MS, it leaves a second of the promised seven for the exit. */
 const DEADLINE_MS = 5_000;
 /** How long aborted handlers have to return, so that their messages, claims and streams are released. */
-const RELEASE_MS = 2_000;
+const RELEASE_TIMEOUT_MS = 2_000;
 /** A client closes at once, unless it is waiting for a call that it keeps retrying. */
-const CLIENTS_MS = 1_000;
+const CLIENT_CLOSE_TIMEOUT_MS = 1_000;
 
 const DEV_VARIABLES = ['PUBSUB_GUARANTEES', 'LOCAL_STACK_CONTROL', 'PUBSUB_EMULATOR_HOST'];
 
@@ -65,8 +70,8 @@ export class Runtime {
   #draining: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(settings: Settings, environment: Environment, given: Given) {
-    const { pubsub, firestore, log, closeTimeout = '30s' } = given;
+  constructor(settings: Settings, environment: Environment, runtimeOptions: RuntimeOptions) {
+    const { pubsub, firestore, log, closeTimeout = '30s' } = runtimeOptions;
     this.#closeTimeoutMs = toMilliseconds(closeTimeout, 'closeTimeout');
     const clock = appClock(environment);
     this.settings = settings;
@@ -74,7 +79,7 @@ export class Runtime {
     const isDev = DEV_VARIABLES.every((name) => optional(environment, name) !== undefined);
     const control = isDev ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
     this.#logFor = (source) =>
-      control === undefined ? log : reportingFailures(log ?? devLog(source, clock.now), source, control);
+      control === undefined ? log : withFailureReports(log ?? devLog(source, clock.now), source, control);
     this.log = withoutIdentifiers(this.#logFor('app') ?? consoleLog());
     this.transport = new Transport({
       settings,
@@ -129,7 +134,7 @@ export class Runtime {
           this.log.warn('Could not close a client.', { error: textOf(error) }),
         ),
       );
-      if (!(await this.#waitUntil(this.clock.monotonic() + CLIENTS_MS, clients)))
+      if (!(await this.#waitUntil(this.clock.monotonic() + CLIENT_CLOSE_TIMEOUT_MS, clients)))
         this.log.warn('A client is still retrying a call, and closes when the call ends.');
       this.#removeSigtermHandler();
     })();
@@ -162,18 +167,18 @@ export class Runtime {
     this.#draining ??= (async () => {
       this.#setDeadline();
       const abortAtMs = this.#deadlineMs - DEADLINE_MS;
-      const ordered = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
-      const stopStreams = () => ordered.map(async ({ stop }) => stop?.());
+      const orderedConsumers = [...this.#consumers.values()].filter(({ stop }) => stop !== undefined);
+      const stopStreams = () => orderedConsumers.map(async ({ stop }) => stop?.());
       this.background.pause();
       const receivers = this.#receivers.map((receiver) => receiver.close());
       // The sweep of an ordered subscriber may be running the user's handler.
-      const sweeps = ordered.map(({ subscriber }) => this.background.finished(subscriber.name));
+      const sweeps = orderedConsumers.map(({ subscriber }) => this.background.finished(subscriber.name));
       await this.#waitUntil(abortAtMs, [...receivers, ...stopStreams(), ...sweeps]);
 
       const releasing = [this.background.stop(), ...stopStreams()];
-      const releasedMs = this.clock.monotonic() + RELEASE_MS;
-      this.#areReceiversClosed = await this.#waitUntil(releasedMs, receivers);
-      await this.#waitUntil(releasedMs, [...releasing, ...this.#handlers]);
+      const releaseDeadlineMs = this.clock.monotonic() + RELEASE_TIMEOUT_MS;
+      this.#areReceiversClosed = await this.#waitUntil(releaseDeadlineMs, receivers);
+      await this.#waitUntil(releaseDeadlineMs, [...releasing, ...this.#handlers]);
       const isDone = await this.#waitUntil(this.#deadlineMs, [
         ...receivers,
         ...stopStreams(),
@@ -194,9 +199,9 @@ export class Runtime {
 
   /** Returns whether all of the work settled in time. Never rejects. */
   #waitUntil(untilMs: number, work: Iterable<Promise<unknown>>): Promise<boolean> {
-    const leftMs = Math.max(0, untilMs - this.clock.monotonic());
+    const remainingMs = Math.max(0, untilMs - this.clock.monotonic());
     const settle = () => Promise.allSettled(work).then(() => true);
-    return withTimeLimit(this.clock, leftMs, settle, () => new Error('late')).catch(() => false);
+    return withTimeLimit(this.clock, remainingMs, settle, () => new Error('late')).catch(() => false);
   }
 }
 

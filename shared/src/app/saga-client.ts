@@ -1,5 +1,5 @@
 /** Starts instances of a saga and waits for their results. */
-import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
 import { sleep } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
@@ -20,7 +20,7 @@ export type AppSaga<Data> = Readonly<{
   result(id: string, options?: Readonly<{ timeout?: Duration }>): Promise<SagaView>;
 }>;
 
-const POLLING: Growth = { minMs: 50, maxMs: 2_000 };
+const POLL_BACKOFF: BackoffRange = { minMs: 50, maxMs: 2_000 };
 
 export function sagaClient<Data>(
   runtime: Runtime,
@@ -41,16 +41,16 @@ export function sagaClient<Data>(
         const { instance } = await runtime.track(stores.sagas().read({ consumer: name, saga: name, id }));
         const view = instance && viewOf(instance);
         if (view?.isEnded === true) return view;
-        const leftMs = deadline - clock.monotonic();
-        if (leftMs <= 0) throw noResult(name, `after ${timeout}. ${describeProgress(view)}`);
-        await sleep(clock, Math.min(pauseAfter(reads, POLLING), leftMs), closed);
+        const remainingMs = deadline - clock.monotonic();
+        if (remainingMs <= 0) throw noResultError(name, `after ${timeout}. ${describeProgress(view)}`);
+        await sleep(clock, Math.min(pauseAfter(reads, POLL_BACKOFF), remainingMs), closed);
       }
-      throw noResult(name, 'yet, and close() was called.');
+      throw noResultError(name, 'yet, and close() was called.');
     },
   };
 }
 
-const noResult = (saga: string, detail: string): TransientError =>
+const noResultError = (saga: string, detail: string): TransientError =>
   new TransientError('SAGA_NO_ANSWER', `The instance of "${saga}" has no result ${detail}`);
 
 function describeProgress(view: SagaView | undefined): string {

@@ -1,6 +1,6 @@
 /** Runs orchestrators and participants as ordinary subscribers. */
 import { POLICY_NAMES } from '../config/index.ts';
-import { refused, refusedAs } from '../core/errors.ts';
+import { optionError, describedOptionError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Handler, Middleware } from '../core/handler.ts';
 import { isObject } from '../core/options.ts';
@@ -10,8 +10,8 @@ import { relay } from '../outbox/relay.ts';
 import { parseCommand, SAGA_ATTRIBUTE } from '../sagas/attributes.ts';
 import type { SagaDefinition } from '../sagas/definition.ts';
 import { orchestrator } from '../sagas/orchestrator.ts';
-import { fullIn } from '../sagas/own-topics.ts';
-import { unknownStep } from '../sagas/participant.ts';
+import { toFullTopicName } from '../sagas/own-topics.ts';
+import { retryUnknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';
 import { type AppStep, checkStep, inTransaction, stepHandler } from './saga-steps.ts';
@@ -24,7 +24,7 @@ export type Orchestrator = Subscriber & Readonly<{ topic: string }>;
 export function findOrchestrator({ subscribers }: Settings, saga: string): Orchestrator {
   const subscriber = subscribers.get(saga);
   if (subscriber?.topic !== undefined && subscriber.later) return { ...subscriber, topic: subscriber.topic };
-  throw refusedAs(
+  throw describedOptionError(
     `subscribers.${saga}`,
     subscriber === undefined ? 'not declared' : 'missing `topic` or `later`',
     `\`${saga}: { topic: ${saga}, later: true }\`, which runs the saga's orchestrator. ${HOW_TO_DECLARE}`,
@@ -34,10 +34,12 @@ export function findOrchestrator({ subscribers }: Settings, saga: string): Orche
 /** The only subscriber of the step's topic or, if there are several, the one that is named after the topic. */
 function findParticipant({ subscribers, project }: Settings, step: string, topic: string): Subscriber {
   const id = topic.slice(topic.lastIndexOf('/') + 1);
-  const candidates = [...subscribers.values()].filter((one) => one.topic === fullIn(topic, project));
+  const candidates = [...subscribers.values()].filter(
+    (subscriber) => subscriber.topic === toFullTopicName(topic, project),
+  );
   const found = candidates.length === 1 ? candidates[0] : candidates.find(({ name }) => name === id);
   if (found !== undefined) return found;
-  throw refusedAs(
+  throw describedOptionError(
     `steps.${step}`,
     `on the topic "${id}", which has ${candidates.length} subscribers`,
     `one subscriber, or one named after the topic: \`${id}: { topic: ${id} }\`. ${HOW_TO_DECLARE}`,
@@ -59,38 +61,46 @@ export class SagaConsumers {
 
   /** Starts the orchestrator and the participants of `steps`. Throws ConfigError before it starts any of them. */
   start(
-    own: Orchestrator,
+    sagaOrchestrator: Orchestrator,
     versions: readonly SagaDefinition[],
     steps: Readonly<Record<string, AppStep>>,
   ): void {
     isObject('steps', steps);
     const plan = versions.flatMap((version) => version.plan);
     const routes = new Map<string, Handler>();
-    const added = new Map<string, Subscriber>();
+    const newParticipants = new Map<string, Subscriber>();
     for (const [name, step] of Object.entries(steps)) {
-      const topics = plan.filter((one) => one.name === name).map(({ topic }) => topic);
+      const topics = plan.filter((planStep) => planStep.name === name).map(({ topic }) => topic);
       if (topics.length === 0) {
-        throw refused('step', name, `a step of "${own.name}" (${plan.map((one) => one.name).join(', ')})`);
+        throw optionError(
+          'step',
+          name,
+          `a step of "${sagaOrchestrator.name}" (${plan.map((planStep) => planStep.name).join(', ')})`,
+        );
       }
       checkStep(
         name,
         step,
         versions.flatMap(({ functions }) => functions[name] ?? []),
       );
-      const handler = stepHandler(this.#runtime, name, step, own.topic);
+      const handler = stepHandler(this.#runtime, name, step, sagaOrchestrator.topic);
       for (const topic of topics) {
         const subscriber = findParticipant(this.#runtime.settings, name, topic);
-        routes.set(routeOf(subscriber.name, own.name, name), handler);
-        if (!this.#participants.has(subscriber.name)) added.set(subscriber.name, subscriber);
+        routes.set(routeOf(subscriber.name, sagaOrchestrator.name, name), handler);
+        if (!this.#participants.has(subscriber.name)) newParticipants.set(subscriber.name, subscriber);
       }
     }
-    if (added.has(own.name)) {
-      throw refusedAs('steps', `on the topic of the orchestrator "${own.name}"`, 'steps on other topics');
+    if (newParticipants.has(sagaOrchestrator.name)) {
+      throw describedOptionError(
+        'steps',
+        `on the topic of the orchestrator "${sagaOrchestrator.name}"`,
+        'steps on other topics',
+      );
     }
-    const participants = [...added.values()].map((subscriber) => this.#participant(subscriber));
-    this.#runtime.start([this.#orchestrator(own, versions), ...participants]);
+    const participants = [...newParticipants.values()].map((subscriber) => this.#participant(subscriber));
+    this.#runtime.start([this.#orchestrator(sagaOrchestrator, versions), ...participants]);
     for (const [route, handler] of routes) this.#routes.set(route, handler);
-    for (const name of added.keys()) this.#participants.add(name);
+    for (const name of newParticipants.keys()) this.#participants.add(name);
   }
 
   #orchestrator(subscriber: Orchestrator, versions: readonly SagaDefinition[]): Consumer {
@@ -121,7 +131,7 @@ export class SagaConsumers {
     return this.#consumer(subscriber, async (message, context) => {
       const command = parseCommand(message);
       const handler = this.#routes.get(routeOf(subscriber.name, command.saga, command.step));
-      return handler === undefined ? unknownStep(command) : handler(message, context);
+      return handler === undefined ? retryUnknownStep(command) : handler(message, context);
     });
   }
 
@@ -129,7 +139,7 @@ export class SagaConsumers {
   #consumer(subscriber: Subscriber, handler: Handler): Consumer {
     const policy = POLICY_NAMES.find((name) => subscriber.policies[name] !== undefined);
     if (policy !== undefined) {
-      throw refusedAs(
+      throw describedOptionError(
         `subscribers.${subscriber.name}.${policy}`,
         'set',
         'no message policy on a subscriber of a saga',

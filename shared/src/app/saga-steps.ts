@@ -1,5 +1,5 @@
 /** Turns the user's functions for one saga step into a participant's handler. */
-import { refusedAs } from '../core/errors.ts';
+import { describedOptionError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { callable, checkOptions } from '../core/options.ts';
 import { propertyOf } from '../core/shown-value.ts';
@@ -34,15 +34,19 @@ export type AppStep = Readonly<{
 export function checkStep(name: string, step: AppStep, definitions: readonly StepFunctions[]): void {
   const path = `steps.${name}`;
   checkOptions<AppStep>(step, { do: callable, undo: callable, call: callable, refund: callable }, path);
-  if (isOutside(step) && (step.do !== undefined || step.undo !== undefined)) {
-    throw refusedAs(path, 'both transactional and external', 'do and undo, or call and refund');
+  if (isExternalStep(step) && (step.do !== undefined || step.undo !== undefined)) {
+    throw describedOptionError(path, 'both transactional and external', 'do and undo, or call and refund');
   }
-  const names = isOutside(step)
+  const names = isExternalStep(step)
     ? ({ do: 'call', undo: 'refund' } as const)
     : ({ do: 'do', undo: 'undo' } as const);
   for (const action of ['do', 'undo'] as const) {
-    if (step[names[action]] !== undefined || definitions.every((one) => one[action] === undefined)) continue;
-    throw refusedAs(
+    if (
+      step[names[action]] !== undefined ||
+      definitions.every((definition) => definition[action] === undefined)
+    )
+      continue;
+    throw describedOptionError(
       `${path}.${names[action]}`,
       'missing',
       `a function, because the saga defines "${action}" for it`,
@@ -50,7 +54,7 @@ export function checkStep(name: string, step: AppStep, definitions: readonly Ste
   }
 }
 
-const isOutside = (step: AppStep): boolean => step.call !== undefined || step.refund !== undefined;
+const isExternalStep = (step: AppStep): boolean => step.call !== undefined || step.refund !== undefined;
 
 /** Commits the handler's writes, the message's claim and the outgoing messages together. */
 export function inTransaction(runtime: Runtime, handler: InboxHandler<Transaction>): Handler {
@@ -62,7 +66,7 @@ export function stepHandler(runtime: Runtime, name: string, step: AppStep, reply
   const { stores, transport, settings } = runtime;
   const records = stores.stepRecords();
   const options = { replyTo: [replyTopic], projectId: settings.project };
-  if (isOutside(step)) {
+  if (isExternalStep(step)) {
     const functions = {
       ...(step.call && {
         call: async (body: unknown, context: OutsideContext) => {

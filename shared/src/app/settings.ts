@@ -8,10 +8,10 @@ import {
   type SubscriberOptions,
   usesQueue,
 } from '../config/index.ts';
-import { type ConfigError, refused, refusedAs } from '../core/errors.ts';
+import { type ConfigError, optionError, describedOptionError } from '../core/errors.ts';
 import type { Message } from '../core/message.ts';
 import {
-  atLeast,
+  looseObjectOf,
   type Check,
   listOf,
   objectOf,
@@ -25,7 +25,7 @@ import { DEPLOYED_SUBSCRIBER_SHAPE, SUBSCRIBER_SHAPE } from '../environment/subs
 import { nearest } from '../input/nearest.ts';
 
 const VARIABLE = 'PUBSUB_GUARANTEES';
-const WHERE_FROM =
+const VARIABLE_SOURCE_HINT =
   'the value that `pubsub-guarantees dev -- COMMAND` or the `environment` output of a deployment supplies';
 
 type Reader = (message: Message) => unknown;
@@ -90,7 +90,7 @@ export type Subscriber = Readonly<{
   warnings: readonly string[];
 }>;
 
-const delayOf = (object: (shape: Readonly<Record<string, Check>>) => Check): Check =>
+const delayCheckOf = (object: (shape: Readonly<Record<string, Check>>) => Check): Check =>
   object({
     queues: required(listOf(text, 'a list of queue names')),
     republisher: required(object({ service: text, url: text, serviceAccount: text })),
@@ -101,23 +101,27 @@ export const OVERRIDES_SHAPE: Shape<Required<Overrides>> = {
   projectId: text,
   prefix: text,
   subscribers: recordOf(objectOf({ ...SUBSCRIBER_SHAPE, deadLetterTopic: text })),
-  delay: delayOf(objectOf),
+  delay: delayCheckOf(objectOf),
 };
 
 /** In the variable, an unknown key comes from a newer deployment. */
-const checkVariable = atLeast({
+const checkVariable = looseObjectOf({
   version: required((path, value) => {
     if (value !== 1)
-      throw refused(path, value, '1. Upgrade pubsub-guarantees to the version that deployed it');
+      throw optionError(path, value, '1. Upgrade pubsub-guarantees to the version that deployed it');
   }),
   project: required(text),
-  firestore: required(atLeast({ database: required(text), prefix: required(text) })),
-  subscribers: required(recordOf(atLeast(DEPLOYED_SUBSCRIBER_SHAPE))),
-  delay: delayOf(atLeast),
+  firestore: required(looseObjectOf({ database: required(text), prefix: required(text) })),
+  subscribers: required(recordOf(looseObjectOf(DEPLOYED_SUBSCRIBER_SHAPE))),
+  delay: delayCheckOf(looseObjectOf),
 });
 
-const variableNotSet = (): ConfigError =>
-  refusedAs(VARIABLE, 'not set', `${WHERE_FROM}, or the options projectId and subscribers in code`);
+const variableNotSetError = (): ConfigError =>
+  describedOptionError(
+    VARIABLE,
+    'not set',
+    `${VARIABLE_SOURCE_HINT}, or the options projectId and subscribers in code`,
+  );
 
 /** Throws ConfigError if the variable is set and invalid. */
 export function readVariable(environment: Environment): Variable | undefined {
@@ -128,7 +132,11 @@ export function readVariable(environment: Environment): Variable | undefined {
     // Terraform writes null for an absent value.
     value = JSON.parse(json, (_key, member: unknown) => member ?? undefined);
   } catch {
-    throw refusedAs(VARIABLE, 'not JSON', `${WHERE_FROM}. In a shell, put it in single quotes`);
+    throw describedOptionError(
+      VARIABLE,
+      'not JSON',
+      `${VARIABLE_SOURCE_HINT}. In a shell, put it in single quotes`,
+    );
   }
   checkVariable(VARIABLE, value);
   return value as Variable;
@@ -141,12 +149,13 @@ export function readSettings(
   clientProject?: string,
 ): Settings {
   const variable = readVariable(environment);
-  const named = overrides.projectId ?? variable?.project ?? clientProject;
-  if (named === undefined && overrides.subscribers === undefined) {
-    throw variableNotSet();
+  const explicitProject = overrides.projectId ?? variable?.project ?? clientProject;
+  if (explicitProject === undefined && overrides.subscribers === undefined) {
+    throw variableNotSetError();
   }
-  const project = named ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
-  if (project === undefined) throw refusedAs('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
+  const project = explicitProject ?? optional(environment, 'GOOGLE_CLOUD_PROJECT');
+  if (project === undefined)
+    throw describedOptionError('projectId', 'not set', 'this option, or GOOGLE_CLOUD_PROJECT');
   const entries = new Map<string, SubscriberSettings>(Object.entries(variable?.subscribers ?? {}));
   const replaced: string[] = [];
   for (const [name, override] of Object.entries(overrides.subscribers ?? {})) {
@@ -179,7 +188,7 @@ function mergeEntry(
   const merged: Record<string, unknown> = { ...declared, ...withoutUndefined(override) };
   if (merged['deadLetterTopic'] === undefined) {
     const accepted = `a topic, because ${VARIABLE} does not declare this subscriber. ${HOW_TO_DECLARE}`;
-    throw refusedAs(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
+    throw describedOptionError(`subscribers.${name}.deadLetterTopic`, 'missing', accepted);
   }
   for (const policy of POLICY_NAMES) {
     if (declared?.[policy] !== undefined)
@@ -211,7 +220,7 @@ function resolveSubscriber(project: string, name: string, entry: SubscriberSetti
   if (later && (returnTopic === undefined || returnSubscription === undefined || returnTopic === topic)) {
     const accepted = 'a returnTopic that only this subscriber reads, and its returnSubscription';
     const option = entry.later ? 'later' : 'debounce';
-    throw refusedAs(`${path}.${option}`, 'set without a private return topic', accepted);
+    throw describedOptionError(`${path}.${option}`, 'set without a private return topic', accepted);
   }
   return subscriber;
 }
@@ -221,12 +230,12 @@ export function findSubscriber({ subscribers, deployed }: Settings, name: string
   text('subscriber', name);
   const subscriber = subscribers.get(name);
   if (subscriber !== undefined) return subscriber;
-  if (deployed === undefined && subscribers.size === 0) throw variableNotSet();
+  if (deployed === undefined && subscribers.size === 0) throw variableNotSetError();
   const names = [...subscribers.keys()];
   const similar = nearest(name, names);
   const hint = similar === undefined ? '' : ` Did you mean "${similar}"?`;
   const declared = names.length === 0 ? 'there are none' : names.join(', ');
-  throw refused('subscriber', name, `a declared subscriber (${declared}).${hint} ${HOW_TO_DECLARE}`);
+  throw optionError('subscriber', name, `a declared subscriber (${declared}).${hint} ${HOW_TO_DECLARE}`);
 }
 
 export const HOW_TO_DECLARE =

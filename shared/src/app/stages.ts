@@ -30,15 +30,19 @@ export function subscriberStages(runtime: Runtime, subscriber: Subscriber): Stag
   const { name, later, returnTopic = '', policies } = subscriber;
   if (later) stores.assertSharedWithRepublisher(name);
   // Delayed and rescheduled messages go to the return topic, which no other subscriber reads.
-  const delaying = () => ({
+  const delayPorts = () => ({
     queue: transport.queue(),
     topic: returnTopic,
     ledger: stores.ledger(),
     payloads: stores.payloads(),
   });
-  const stages = policyStages(policies, { clock, delaying, versions: () => ({ store: stores.latest() }) });
+  const stages = policyStages(policies, {
+    clock,
+    delaying: delayPorts,
+    versions: () => ({ store: stores.latest() }),
+  });
   if (!later) return { stages, sweeps: [] };
-  const { queue, ledger, ...options } = delaying();
+  const { queue, ledger, ...options } = delayPorts();
   return {
     stages: {
       ...stages,

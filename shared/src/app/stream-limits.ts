@@ -23,13 +23,13 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
   const waitForSlot = (signal: AbortSignal): Promise<boolean> =>
     new Promise((resolve) => {
       if (isStopped || signal.aborted) return resolve(false);
-      const end = (hasSlot: boolean): void => {
-        waiting.delete(end);
+      const endWait = (hasSlot: boolean): void => {
+        waiting.delete(endWait);
         removeListener();
         resolve(hasSlot);
       };
-      const removeListener = onAbort(signal, () => end(false));
-      waiting.add(end);
+      const removeListener = onAbort(signal, () => endWait(false));
+      waiting.add(endWait);
     });
 
   function freeSlot(): void {
@@ -73,13 +73,14 @@ export function streamLimits(clock: Clock, concurrency: number, timeoutMs: numbe
             `All ${concurrency} slots of the option concurrency were in use.`,
           ),
         );
-      if (!context.signal.aborted) return runInSlot((limited) => next(message, limited), context);
+      if (!context.signal.aborted)
+        return runInSlot((limitedContext) => next(message, limitedContext), context);
       freeSlot();
       return retry(context.signal.reason);
     },
     stop() {
       isStopped = true;
-      for (const end of waiting) end(false);
+      for (const endWait of waiting) endWait(false);
     },
   };
 }

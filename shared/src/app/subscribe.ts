@@ -5,7 +5,7 @@ import { PermanentError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { callable, checkOptions, durationFrom, objectOf, oneOf, whole } from '../core/options.ts';
+import { callable, checkOptions, durationFrom, objectOf, oneOf, integer } from '../core/options.ts';
 import { ack, deadLetter, isOutcome, type Outcome } from '../core/outcome.ts';
 import { withTraits } from '../core/traits.ts';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
@@ -78,7 +78,7 @@ export function subscriberConsumer<Body>(
   callable('handler', handle);
   checkOptions<Partial<BatchSubscribeOptions<Body>>>(options, {
     schema: standardSchema,
-    concurrency: whole(1),
+    concurrency: integer(1),
     handlerTimeout: durationFrom('1ms', '60m'),
     onPoison: oneOf('block', 'skip'),
     batch: objectOf(BATCH_SHAPE),
@@ -97,11 +97,11 @@ export function subscriberConsumer<Body>(
     ...stages,
     ...(subscriber.once && { once: dedup(stores.claims(), { clock }) }),
   };
-  const plain = batch
+  const baseHandler = batch
     ? toBatchHandler(handle as AppBatchHandler<Body>, schema, { ...batch, clock })
     : toHandler(handle as AppHandler<Body>, schema);
   if (!subscriber.inOrder) {
-    const handler = guarded(withTraits(plain, { ignoresOrder: true }), guards);
+    const handler = guarded(withTraits(baseHandler, { ignoresOrder: true }), guards);
     return { subscriber, handler, sweeps, options: receiveOptions };
   }
 
@@ -119,7 +119,10 @@ export function subscriberConsumer<Body>(
     wake: (stream, atMs) =>
       background.runAt(atMs, { ...task, name: 'stream retry', run: (context) => wake(stream, context) }),
   });
-  const handler = guarded(compose(plain, [slots.middleware]), { ...guards, inOrder: streams.middleware });
+  const handler = guarded(compose(baseHandler, [slots.middleware]), {
+    ...guards,
+    inOrder: streams.middleware,
+  });
   const wake = streams.wake(handler.inner);
   const streamSweep = { ...task, name: 'stream sweep', run: streams.sweep(handler.inner) };
   return {
@@ -150,14 +153,16 @@ function toBatchHandler<Body>(
   options: BatchOptions,
 ): Handler {
   const collect = batched<AppMessage<Body>>(
-    async (messages, context) => toOutcome(await handle(messages.map(settlingInvalidData), context)),
+    async (messages, context) => toOutcome(await handle(messages.map(withInvalidDataSettled), context)),
     options,
   );
   return withTraits(toHandler(collect, schema), { isBatch: true });
 }
 
 /** Without this, one unreadable message would fail every batch that it joins. */
-function settlingInvalidData<Body>(message: BatchMessage<AppMessage<Body>>): BatchMessage<AppMessage<Body>> {
+function withInvalidDataSettled<Body>(
+  message: BatchMessage<AppMessage<Body>>,
+): BatchMessage<AppMessage<Body>> {
   const read = <Value>(parse: () => Value): Value => {
     try {
       return parse();
@@ -174,8 +179,11 @@ const toOutcome = (result: unknown): Outcome => (isIntendedOutcome(result) ? res
 /** A handler such as `(message) => save(message.json())` may return the user's own record with a `kind`. */
 function isIntendedOutcome(value: unknown): value is Outcome {
   if (!isOutcome(value)) return false;
-  const [needed, ...optional] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
-  return needed in value && Object.keys(value).every((key) => ['kind', needed, ...optional].includes(key));
+  const [requiredKey, ...optional] = value.kind === 'ack' ? ['reason', 'publish'] : ['error', 'after'];
+  return (
+    requiredKey in value &&
+    Object.keys(value).every((key) => ['kind', requiredKey, ...optional].includes(key))
+  );
 }
 
 function decodeText(data: Uint8Array): string {

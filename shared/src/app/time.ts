@@ -4,7 +4,7 @@ import { type StackClock, stackClock } from '../core/stack-clock.ts';
 import { bad, type Environment, isHttpUrl, optional } from '../environment/index.ts';
 
 /** How soon a waiting task notices that the stack's clock was moved. */
-const POLL_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 export type AppClock = StackClock &
   Readonly<{
@@ -15,20 +15,20 @@ export type AppClock = StackClock &
   }>;
 
 export function appClock(environment: Environment): AppClock {
-  const real = systemClock();
+  const realClock = systemClock();
   const url = optional(environment, 'LOCAL_STACK_CONTROL');
   // Without an emulator this is production, where the time must not be adjustable.
   if (url === undefined || optional(environment, 'PUBSUB_EMULATOR_HOST') === undefined) {
     return {
-      ...real,
+      ...realClock,
       sync: () => Promise.resolve(),
       observe() {},
-      sleepUntil: (atMs, signal) => sleep(real, atMs - real.now(), signal),
+      sleepUntil: (atMs, signal) => sleep(realClock, atMs - realClock.now(), signal),
     };
   }
   if (!isHttpUrl(url))
     throw bad('LOCAL_STACK_CONTROL', url, 'the address of the local stack, http://host:port');
-  const stack = stackClock(url, real);
+  const stack = stackClock(url, realClock);
   let publishedMs = 0;
   const now = (): number => Math.max(stack.now(), publishedMs);
   return {
@@ -39,7 +39,7 @@ export function appClock(environment: Environment): AppClock {
     },
     async sleepUntil(atMs, signal) {
       while (now() < atMs) {
-        await sleep(real, Math.min(atMs - now(), POLL_MS), signal);
+        await sleep(realClock, Math.min(atMs - now(), POLL_INTERVAL_MS), signal);
         if (signal.aborted) return;
         // The work that follows the wait reports an unreachable stack.
         await stack.sync().catch(() => undefined);

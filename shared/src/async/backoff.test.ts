@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
-import { pauseAfter, retryMomentary } from './backoff.ts';
+import { pauseAfter, retryTransient } from './backoff.ts';
 
 test('the backoff doubles with each failure, up to maxMs', () => {
   const growth = { minMs: 100, maxMs: 1_000 };
@@ -21,10 +21,10 @@ test('a transient failure is retried until the deadline, and a permanent failure
     times.push(clock.monotonic() - began);
     throw new Error(`failure ${times.length}`);
   };
-  await assert.rejects(clock.until(retryMomentary(clock, how, failing)), /failure 4/);
+  await assert.rejects(clock.until(retryTransient(clock, how, failing)), /failure 4/);
   assert.deepEqual(times, [0, 200, 600, 1_400]);
   const permanent = { ...how, until: clock.monotonic() + 2_000, isMomentary: () => false };
-  await assert.rejects(clock.until(retryMomentary(clock, permanent, failing)), /failure 5/);
+  await assert.rejects(clock.until(retryTransient(clock, permanent, failing)), /failure 5/);
 });
 
 test('a failed call is not retried after the signal is aborted', async () => {
@@ -32,7 +32,7 @@ test('a failed call is not retried after the signal is aborted', async () => {
   const gone = new AbortController();
   let calls = 0;
   const how = { until: Infinity, signal: gone.signal, isMomentary: () => true, random: () => 0 };
-  const trying = retryMomentary(clock, how, async () => {
+  const trying = retryTransient(clock, how, async () => {
     calls += 1;
     throw new Error('busy');
   });

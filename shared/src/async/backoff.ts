@@ -1,16 +1,16 @@
 /** Exponential backoff, shared by everything that retries. */
 import { type Clock, sleep } from '../core/clock.ts';
 
-export type Growth = Readonly<{ minMs: number; maxMs: number }>;
+export type BackoffRange = Readonly<{ minMs: number; maxMs: number }>;
 
 /** After this many doublings, any delay exceeds every maximum. */
-const MOST_DOUBLINGS = 60;
+const MAX_DOUBLINGS = 60;
 
 /** The delay after `failures` consecutive failures. It starts at `minMs` and doubles up to `maxMs`. */
-export const pauseAfter = (failures: number, { minMs, maxMs }: Growth): number =>
-  Math.min(maxMs, minMs * 2 ** Math.min(Math.max(failures - 1, 0), MOST_DOUBLINGS));
+export const pauseAfter = (failures: number, { minMs, maxMs }: BackoffRange): number =>
+  Math.min(maxMs, minMs * 2 ** Math.min(Math.max(failures - 1, 0), MAX_DOUBLINGS));
 
-export type Retrying = Readonly<{
+export type TransientRetryOptions = Readonly<{
   /** The monotonic time after which no further attempt starts. */
   until: number;
   signal: AbortSignal | undefined;
@@ -20,15 +20,15 @@ export type Retrying = Readonly<{
   random: () => number;
 }>;
 
-const PAUSES: Growth = { minMs: 200, maxMs: 5_000 };
+const RETRY_BACKOFF: BackoffRange = { minMs: 200, maxMs: 5_000 };
 
 /**
  * Retries temporary failures with backoff while time remains, so that a brief overload does not cost the message a
  * delivery attempt. Calls at least once, and rejects with the last error.
  */
-export async function retryMomentary<Value>(
+export async function retryTransient<Value>(
   clock: Clock,
-  { until, signal, isMomentary, random }: Retrying,
+  { until, signal, isMomentary, random }: TransientRetryOptions,
   call: () => Promise<Value>,
 ): Promise<Value> {
   for (let failures = 1; ; failures += 1) {
@@ -36,9 +36,9 @@ export async function retryMomentary<Value>(
       return await call();
     } catch (error) {
       // 50% jitter, so that callers that failed together do not retry together.
-      const pauseMs = pauseAfter(failures, PAUSES) * (0.5 + random() / 2);
-      if (!isMomentary(error) || clock.monotonic() + pauseMs > until) throw error;
-      await sleep(clock, pauseMs, signal);
+      const delayMs = pauseAfter(failures, RETRY_BACKOFF) * (0.5 + random() / 2);
+      if (!isMomentary(error) || clock.monotonic() + delayMs > until) throw error;
+      await sleep(clock, delayMs, signal);
       if (signal?.aborted === true) throw error;
     }
   }

@@ -21,80 +21,82 @@ export type DeadlineSignal = Readonly<{
 }>;
 
 /**
- * The signal is also aborted when `parent` is. `late` creates the abort reason when the deadline passes or `isOver`
- * returns true. `isOver` detects an expiry that the monotonic clock missed while the machine was suspended.
+ * The signal is also aborted when `parent` is. `createTimeoutError` creates the abort reason when the deadline passes or `hasExpired`
+ * returns true. `hasExpired` detects an expiry that the monotonic clock missed while the machine was suspended.
  */
 export function deadlineSignal(
   clock: Clock,
   parent: AbortSignal | undefined,
   deadline: number,
-  late: () => unknown,
-  isOver: () => boolean = () => false,
+  createTimeoutError: () => unknown,
+  hasExpired: () => boolean = () => false,
 ): DeadlineSignal {
-  let made: AbortController | undefined;
-  let over = false;
-  let why: unknown;
-  let current = deadline;
-  let cancel = (): void => {};
+  let abortController: AbortController | undefined;
+  let hasAborted = false;
+  let abortReason: unknown;
+  let currentDeadline = deadline;
+  let cancelTimer = (): void => {};
   let closed = false;
 
   const abort = (reason: unknown): void => {
-    if (over) return;
-    over = true;
-    why = reason;
+    if (hasAborted) return;
+    hasAborted = true;
+    abortReason = reason;
     close();
-    made?.abort(reason);
+    abortController?.abort(reason);
   };
-  const look = (): boolean => {
-    if (over) return true;
+  const checkAborted = (): boolean => {
+    if (hasAborted) return true;
     if (parent?.aborted) abort(parent.reason);
-    else if (clock.monotonic() >= current || isOver()) abort(late());
-    return over;
+    else if (clock.monotonic() >= currentDeadline || hasExpired()) abort(createTimeoutError());
+    return hasAborted;
   };
-  const arm = (): void => {
-    cancel();
-    if (made === undefined || closed || !Number.isFinite(current)) return;
-    cancel = clock.after(current - clock.monotonic(), () => {
+  const armTimer = (): void => {
+    cancelTimer();
+    if (abortController === undefined || closed || !Number.isFinite(currentDeadline)) return;
+    cancelTimer = clock.after(currentDeadline - clock.monotonic(), () => {
       // A timer may fire a little early; then there is a little left to wait.
-      if (!look()) arm();
+      if (!checkAborted()) armTimer();
     });
   };
-  const follow = (): void => void look();
+  const onParentAbort = (): void => void checkAborted();
   const close = (): void => {
     closed = true;
-    cancel();
-    if (made !== undefined) parent?.removeEventListener('abort', follow);
+    cancelTimer();
+    if (abortController !== undefined) parent?.removeEventListener('abort', onParentAbort);
   };
-  const make = (): AbortController => {
+  const createController = (): AbortController => {
     const controller = new AbortController();
     const { signal } = controller;
     Object.defineProperties(signal, {
-      aborted: { get: look },
+      aborted: { get: checkAborted },
       // Read through the prototype, where `abort` has put it.
-      reason: { get: () => (look() ? Reflect.get(AbortSignal.prototype, 'reason', signal) : undefined) },
+      reason: {
+        get: () => (checkAborted() ? Reflect.get(AbortSignal.prototype, 'reason', signal) : undefined),
+      },
       throwIfAborted: {
         value: () => {
-          if (look()) throw signal.reason;
+          if (checkAborted()) throw signal.reason;
         },
       },
     });
-    made = controller;
-    if (over) controller.abort(why);
-    else if (!closed) parent?.addEventListener('abort', follow, { once: true });
-    if (!look()) arm();
+    abortController = controller;
+    if (hasAborted) controller.abort(abortReason);
+    else if (!closed) parent?.addEventListener('abort', onParentAbort, { once: true });
+    if (!checkAborted()) armTimer();
     return controller;
   };
 
   return {
     get signal() {
-      return (made ?? make()).signal;
+      return (abortController ?? createController()).signal;
     },
-    isAborted: look,
+    isAborted: checkAborted,
     moveTo(next) {
       // Without a signal there is no timer, so check the old deadline now.
-      if (made === undefined ? look() : over) return;
-      current = next;
-      if (!look()) arm();
+      if (abortController === undefined ? checkAborted() : hasAborted) return;
+      currentDeadline = next;
+      if (!checkAborted()) armTimer();
     },
     abort,
     close,

@@ -10,11 +10,11 @@ type Signal = 'SIGTERM' | 'SIGINT';
 type Drainable = Readonly<{ close: () => Promise<void>; hurry: (() => void) | undefined }>;
 
 /** Marks the listeners of every copy of this library in the process. */
-const DRAINS = Symbol.for('pubsub-guarantees.drains');
+const DRAIN_LISTENER_MARK = Symbol.for('pubsub-guarantees.drains');
 /** npm forwards Ctrl-C to a process that has already received it from the terminal. */
 const FORWARDED_WITHIN_MS = 1_000;
 /** How long a raised signal has to end the process. */
-const RAISE_MS = 200;
+const SIGNAL_EXIT_TIMEOUT_MS = 200;
 /** What a shell reports for a process that the signal has ended. */
 const EXIT_CODES = { SIGTERM: 143, SIGINT: 130 };
 
@@ -55,7 +55,7 @@ function listen(): void {
   listeners = { SIGTERM: onSigterm, SIGINT: () => (hasOwnListener('SIGINT') ? undefined : interrupt()) };
   // Runs first, so that it can count the program's listeners, including those added with `once`.
   for (const [signal, listener] of Object.entries(listeners))
-    process.prependListener(signal as Signal, Object.assign(listener, { [DRAINS]: true }));
+    process.prependListener(signal as Signal, Object.assign(listener, { [DRAIN_LISTENER_MARK]: true }));
 }
 
 function stopListening(): void {
@@ -70,7 +70,7 @@ function onSigterm(): void {
 }
 
 function onSigint(isFirst: boolean): void {
-  if (!isFirst) end('SIGINT');
+  if (!isFirst) exitWithSignal('SIGINT');
   else if (drain === undefined) void drainAll('SIGINT');
   else drain.endBy ??= 'SIGINT';
 }
@@ -82,17 +82,17 @@ async function drainAll(endBy: Signal | undefined): Promise<void> {
   await Promise.all(closing.map(({ close }) => close()));
   for (const closed of closing) registered.delete(closed);
   drain = undefined;
-  if (current.endBy !== undefined) end(current.endBy);
+  if (current.endBy !== undefined) exitWithSignal(current.endBy);
   else if (registered.size === 0) stopListening();
 }
 
 /** Raises the signal again, so that the parent process sees it and the hooks of signal-exit run. */
-function end(signal: Signal): void {
+function exitWithSignal(signal: Signal): void {
   stopListening();
   // Another copy of the library is still draining, and ends the process afterwards.
-  if (process.listeners(signal).some((listener) => DRAINS in listener)) return;
+  if (process.listeners(signal).some((listener) => DRAIN_LISTENER_MARK in listener)) return;
   // The kernel drops a signal that a container's first process does not handle.
-  if (!hasOwnListener(signal)) setTimeout(() => process.exit(EXIT_CODES[signal]), RAISE_MS);
+  if (!hasOwnListener(signal)) setTimeout(() => process.exit(EXIT_CODES[signal]), SIGNAL_EXIT_TIMEOUT_MS);
   process.kill(process.pid, signal);
 }
 
@@ -105,6 +105,12 @@ function hasOwnListener(signal: Signal): boolean {
     Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
     Reflect.get(process, '__signal_exit_emitter__'),
   ];
-  const passive = emitters.reduce<number>((sum, one) => sum + (Number(propertyOf(one, 'count')) || 0), 0);
-  return process.listeners(signal).filter((listener) => !(DRAINS in listener)).length > passive;
+  const signalExitListeners = emitters.reduce<number>(
+    (sum, emitter) => sum + (Number(propertyOf(emitter, 'count')) || 0),
+    0,
+  );
+  return (
+    process.listeners(signal).filter((listener) => !(DRAIN_LISTENER_MARK in listener)).length >
+    signalExitListeners
+  );
 }

@@ -3,8 +3,8 @@
  * exist only in memory.
  */
 
-/** Resolves running and waiting items early, if `answerOf` returns a result for them. */
-type AnswerEarly<Item, Answer> = (answerOf: (item: Item) => Answer | undefined) => void;
+/** Resolves running and waiting items early, if `resultOf` returns a result for them. */
+type ResolveEarly<Item, Answer> = (resultOf: (item: Item) => Answer | undefined) => void;
 
 export type KeyedWork<Item, Answer> = Readonly<{
   /**
@@ -14,7 +14,7 @@ export type KeyedWork<Item, Answer> = Readonly<{
   run(
     key: string,
     items: readonly Item[],
-    answerEarly: AnswerEarly<Item, Answer>,
+    resolveEarly: ResolveEarly<Item, Answer>,
   ): Promise<readonly (Answer | Promise<Answer>)[]>;
   /** How many of the first items fit in one run, at least one (default: all of them). */
   fitting?(items: readonly Item[]): number;
@@ -22,7 +22,7 @@ export type KeyedWork<Item, Answer> = Readonly<{
 
 type Waiter<Item, Answer> = Readonly<{
   item: Item;
-  resolve(answer: Answer | Promise<Answer>): void;
+  resolve(result: Answer | Promise<Answer>): void;
   reject(error: unknown): void;
 }>;
 
@@ -33,25 +33,25 @@ export function keyedBatch<Item, Answer>({
 }: KeyedWork<Item, Answer>): (key: string, item: Item) => Promise<Answer> {
   const waiting = new Map<string, Waiter<Item, Answer>[]>();
 
-  const serve = async (key: string, queue: Waiter<Item, Answer>[]): Promise<void> => {
+  const drainQueue = async (key: string, queue: Waiter<Item, Answer>[]): Promise<void> => {
     while (queue.length > 0) {
       const batch = queue.splice(0, fitting(queue.map(({ item }) => item)));
-      const answerEarly: AnswerEarly<Item, Answer> = (answerOf) => {
-        const isLeft = ({ item, resolve }: Waiter<Item, Answer>): boolean => {
-          const answer = answerOf(item);
-          if (answer === undefined) return true;
-          resolve(answer);
+      const resolveEarly: ResolveEarly<Item, Answer> = (resultOf) => {
+        const isStillWaiting = ({ item, resolve }: Waiter<Item, Answer>): boolean => {
+          const result = resultOf(item);
+          if (result === undefined) return true;
+          resolve(result);
           return false;
         };
-        for (const waiter of batch) isLeft(waiter);
-        queue.splice(0, queue.length, ...queue.filter(isLeft));
+        for (const waiter of batch) isStillWaiting(waiter);
+        queue.splice(0, queue.length, ...queue.filter(isStillWaiting));
       };
       try {
         const items = batch.map(({ item }) => item);
-        const answers = await run(key, items, answerEarly);
-        if (answers.length !== items.length)
-          throw new Error(`A run of ${items.length} items returned ${answers.length} results.`);
-        for (const [index, answer] of answers.entries()) batch[index]?.resolve(answer);
+        const results = await run(key, items, resolveEarly);
+        if (results.length !== items.length)
+          throw new Error(`A run of ${items.length} items returned ${results.length} results.`);
+        for (const [index, result] of results.entries()) batch[index]?.resolve(result);
       } catch (error) {
         for (const { reject } of batch) reject(error);
       }
@@ -64,8 +64,8 @@ export function keyedBatch<Item, Answer>({
       const waiter = { item, resolve, reject };
       const queue = waiting.get(key);
       if (queue !== undefined) return void queue.push(waiter);
-      const fresh = [waiter];
-      waiting.set(key, fresh);
-      void serve(key, fresh);
+      const newQueue = [waiter];
+      waiting.set(key, newQueue);
+      void drainQueue(key, newQueue);
     });
 }

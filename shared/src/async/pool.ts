@@ -1,34 +1,34 @@
 /** Runs asynchronous work with limited concurrency. */
 
 /**
- * Passes the items to `work` in order, at most `limit` at a time, until they run out or `isOver` returns true. After
+ * Passes the items to `work` in order, at most `limit` at a time, until they run out or `shouldStop` returns true. After
  * the first failure, no further item starts, and the promise rejects once the running items have settled.
  */
 export async function forEachAtMost<Item>(
   limit: number,
   items: Iterable<Item> | AsyncIterable<Item>,
   work: (item: Item, index: number) => Promise<unknown>,
-  isOver: () => boolean = () => false,
+  shouldStop: () => boolean = () => false,
 ): Promise<void> {
   const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   let index = 0;
   let isAtEnd = false;
   let failure: Readonly<{ error: unknown }> | undefined;
   const worker = async (): Promise<void> => {
-    while (!isAtEnd && failure === undefined && !isOver()) {
+    while (!isAtEnd && failure === undefined && !shouldStop()) {
       const next = await iterator.next();
       if (next.done === true) isAtEnd = true;
       if (next.done === true || failure !== undefined) return;
       await work(next.value, index++);
     }
   };
-  const safely = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     try {
       await worker();
     } catch (error) {
       failure ??= { error };
     }
   };
-  await Promise.all(Array.from({ length: limit }, safely));
+  await Promise.all(Array.from({ length: limit }, runWorker));
   if (failure !== undefined) throw failure.error;
 }

@@ -6,15 +6,15 @@
 import { type Clock, sleep } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 
-/** Settles like `call`, or rejects with the error from `late` after `milliseconds`. */
+/** Settles like `call`, or rejects with the error from `createTimeoutError` after `milliseconds`. */
 export function withTimeLimit<Value>(
   clock: Clock,
   milliseconds: number,
   call: () => Promise<Value>,
-  late: () => Error,
+  createTimeoutError: () => Error,
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(milliseconds, () => reject(late()));
+    const cancel = clock.after(milliseconds, () => reject(createTimeoutError()));
     const run = async (): Promise<void> => {
       try {
         resolve(await call());
@@ -28,22 +28,24 @@ export function withTimeLimit<Value>(
   });
 }
 
-/** The error for a call that timed out. `what` names the service. */
-export const noAnswer = (what: string, milliseconds: number): TransientError =>
-  new TransientError('TIMED_OUT', `${what} did not respond within ${milliseconds} ms.`);
+/** The error for a call that timed out. `service` names the service. */
+export const timeoutError = (service: string, milliseconds: number): TransientError =>
+  new TransientError('TIMED_OUT', `${service} did not respond within ${milliseconds} ms.`);
 
 /** Runs `call`, for at most what is left of a budget. */
 export type Budget = <Value>(call: () => Promise<Value>) => Promise<Value>;
 
 /**
  * One timeout for all calls of an operation. After it expires, the running call and any further call reject with the
- * error from `late`.
+ * error from `createTimeoutError`.
  */
-export function budget(clock: Clock, milliseconds: number, late: () => Error): Budget {
-  const end = clock.monotonic() + milliseconds;
+export function budget(clock: Clock, milliseconds: number, createTimeoutError: () => Error): Budget {
+  const deadlineMs = clock.monotonic() + milliseconds;
   return (call) => {
-    const left = end - clock.monotonic();
-    return left <= 0 ? Promise.reject(late()) : withTimeLimit(clock, left, call, late);
+    const remainingMs = deadlineMs - clock.monotonic();
+    return remainingMs <= 0
+      ? Promise.reject(createTimeoutError())
+      : withTimeLimit(clock, remainingMs, call, createTimeoutError);
   };
 }
 
@@ -52,12 +54,12 @@ export async function withSignal<Result>(
   clock: Clock,
   milliseconds: number,
   signal: AbortSignal,
-  work: (limited: AbortSignal) => Promise<Result>,
+  work: (limitedSignal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  const over = new AbortController();
-  const cancel = clock.after(milliseconds, () => over.abort());
+  const timeoutController = new AbortController();
+  const cancel = clock.after(milliseconds, () => timeoutController.abort());
   try {
-    return await work(AbortSignal.any([signal, over.signal]));
+    return await work(AbortSignal.any([signal, timeoutController.signal]));
   } finally {
     cancel();
   }
@@ -70,12 +72,12 @@ export async function inTime<Value>(
   signal: AbortSignal,
   result: Promise<Value>,
 ): Promise<Value | undefined> {
-  const done = new AbortController();
-  const timeUp = sleep(clock, milliseconds, AbortSignal.any([done.signal, signal]));
+  const raceController = new AbortController();
+  const timeUp = sleep(clock, milliseconds, AbortSignal.any([raceController.signal, signal]));
   try {
     return await Promise.race([result, timeUp.then(() => undefined)]);
   } finally {
-    done.abort();
+    raceController.abort();
   }
 }
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turnBatch } from './turn-batch.ts';
+import { tickBatch } from './turn-batch.ts';
 
 test('items added in one event-loop tick are sent together, and each gets its own result', async () => {
   const sent: (readonly number[])[] = [];
-  const ask = turnBatch<number, number>(setImmediate, (asked) => {
+  const ask = tickBatch<number, number>(setImmediate, (asked) => {
     sent.push(asked.map(({ item }) => item));
     for (const { item, answer } of asked) answer(item === 2 ? Promise.reject(new Error('two')) : item * 10);
   });
@@ -22,7 +22,7 @@ test('items added in one event-loop tick are sent together, and each gets its ow
 });
 
 test('if send throws, every item of the batch is rejected', async () => {
-  const ask = turnBatch<number, number>(setImmediate, () => {
+  const ask = tickBatch<number, number>(setImmediate, () => {
     throw new Error('closed');
   });
   const answers = await Promise.allSettled([ask(1), ask(2)]);

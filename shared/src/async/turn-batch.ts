@@ -3,25 +3,28 @@
  * batch is sent at the end of the tick and never waits longer.
  */
 
-export type Asked<Item, Answer> = Readonly<{ item: Item; answer(answer: Answer | Promise<Answer>): void }>;
+export type PendingItem<Item, Answer> = Readonly<{
+  item: Item;
+  answer(answer: Answer | Promise<Answer>): void;
+}>;
 
 /** `send` must resolve every item of the batch. If it throws, all items are rejected. */
-export function turnBatch<Item, Answer>(
-  atTurnsEnd: (flush: () => void) => void,
-  send: (asked: readonly Asked<Item, Answer>[]) => void,
+export function tickBatch<Item, Answer>(
+  scheduleFlush: (flush: () => void) => void,
+  send: (pendingItems: readonly PendingItem<Item, Answer>[]) => void,
 ): (item: Item) => Promise<Answer> {
-  let turn: Asked<Item, Answer>[] = [];
+  let pending: PendingItem<Item, Answer>[] = [];
   const flush = (): void => {
-    const ended = turn;
-    turn = [];
+    const batch = pending;
+    pending = [];
     try {
-      send(ended);
+      send(batch);
     } catch (error) {
-      for (const { answer } of ended) answer(Promise.reject(error));
+      for (const { answer } of batch) answer(Promise.reject(error));
     }
   };
   return (item) =>
     new Promise((answer) => {
-      if (turn.push({ item, answer }) === 1) atTurnsEnd(flush);
+      if (pending.push({ item, answer }) === 1) scheduleFlush(flush);
     });
 }

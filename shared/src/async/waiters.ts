@@ -22,9 +22,9 @@ export class Waiters {
     for (let polls = 1; ; polls += 1) {
       const sentAt = momentOf(this.#clock);
       const { answer, isBusy } = await claim(sentAt);
-      const leftMs = until - this.#clock.monotonic();
-      if (!isBusy || leftMs <= 0) return { answer, sentAt };
-      await this.#sleep(id, Math.min(pauseAfter(polls, POLL_BACKOFF), leftMs), signal);
+      const remainingMs = until - this.#clock.monotonic();
+      if (!isBusy || remainingMs <= 0) return { answer, sentAt };
+      await this.#sleep(id, Math.min(pauseAfter(polls, POLL_BACKOFF), remainingMs), signal);
       if (signal.aborted) return { answer, sentAt };
     }
   }

@@ -7,7 +7,7 @@
  */
 import { asksForDelay, ATTRIBUTE, PUBLISHED_ATTRIBUTES } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import { PermanentError, refusedAs } from '../core/errors.ts';
+import { PermanentError, describedOptionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { checkOptions, clock as aClock, flag, listOf, oneOf, required } from '../core/options.ts';
@@ -43,7 +43,7 @@ type Finding = Readonly<{
 const FEATURES = { later: 'delayed delivery', inOrder: 'ordering' } as const;
 const MINUTE_MS = 60_000;
 /** How many names are remembered for rate limiting. A publisher can send any number of different names. */
-const NAMES = 100;
+const MAX_TRACKED_NAMES = 100;
 
 /**
  * Creates middleware that warns about misspelled attributes, and about attributes that your middleware does not
@@ -62,21 +62,21 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
   });
   const { clock = systemClock(), strict = false, expectsSequence = false, applied } = options;
   if (expectsSequence && !applied.includes('inOrder'))
-    throw refusedAs(
+    throw describedOptionError(
       'expectsSequence',
       `true, but applied is ${JSON.stringify(applied)}`,
       '"inOrder" in applied, because every message would otherwise be reported',
     );
   /** The monotonic time of the last warning for each name, oldest first. */
-  const told = new Map<string, number>();
+  const lastWarnedAt = new Map<string, number>();
 
-  const mayTell = (name: string): boolean => {
+  const shouldWarn = (name: string): boolean => {
     const now = clock.monotonic();
-    if (now - (told.get(name) ?? -Infinity) < MINUTE_MS) return false;
-    told.delete(name);
-    told.set(name, now);
-    const [oldest] = told.keys();
-    if (told.size > NAMES && oldest !== undefined) told.delete(oldest);
+    if (now - (lastWarnedAt.get(name) ?? -Infinity) < MINUTE_MS) return false;
+    lastWarnedAt.delete(name);
+    lastWarnedAt.set(name, now);
+    const [oldest] = lastWarnedAt.keys();
+    if (lastWarnedAt.size > MAX_TRACKED_NAMES && oldest !== undefined) lastWarnedAt.delete(oldest);
     return true;
   };
 
@@ -89,8 +89,8 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
         [ATTR.reason]: meant,
         [ATTR.answer]: kind,
       });
-      if (strict || !mayTell(name)) continue;
-      const fields = { event: 'suspicious_attribute', attribute: shown(name), messageId: message.id };
+      if (strict || !shouldWarn(name)) continue;
+      const fields = { event: 'suspicious_attribute', attribute: truncateName(name), messageId: message.id };
       context.log.warn(`${text} The message is passed on.`, fields);
     }
     const [first] = findings;
@@ -102,33 +102,37 @@ export function checkAttributes(options: CheckAttributesOptions): Middleware {
 }
 
 function findingsIn({ attributes }: Message, options: CheckAttributesOptions): readonly Finding[] {
-  return [...misspelled(attributes), ...notApplied(attributes, options), ...missing(attributes, options)];
+  return [
+    ...findMisspelled(attributes),
+    ...findNotApplied(attributes, options),
+    ...findMissing(attributes, options),
+  ];
 }
 
-function* misspelled(attributes: Attributes): Generator<Finding> {
+function* findMisspelled(attributes: Attributes): Generator<Finding> {
   for (const name of Object.keys(attributes)) {
-    const meant = CONTRACT.get(plain(name));
+    const meant = NAMES_BY_NORMALIZED.get(normalizeName(name));
     if (meant === undefined || meant === name) continue;
-    const text = `Attribute ${shown(name)} has no effect. Did you mean "${meant}"?`;
+    const text = `Attribute ${truncateName(name)} has no effect. Did you mean "${meant}"?`;
     yield { kind: 'misspelled', meant, name, text };
   }
 }
 
-function* notApplied(attributes: Attributes, { applied }: CheckAttributesOptions): Generator<Finding> {
-  const askedFor: readonly (readonly [string, AppliedOption])[] = [
+function* findNotApplied(attributes: Attributes, { applied }: CheckAttributesOptions): Generator<Finding> {
+  const requestedFeatures: readonly (readonly [string, AppliedOption])[] = [
     ...(asksForDelay(attributes) ? [[ATTRIBUTE.delay, 'later'] as const] : []),
     [ATTRIBUTE.deliverAt, 'later'],
     // A fencing token shows that an earlier function has already ordered the message.
     ...(attributes[ATTRIBUTE.fencingToken] === undefined ? [[ATTRIBUTE.sequence, 'inOrder'] as const] : []),
   ];
-  for (const [name, by] of askedFor) {
-    if (attributes[name] === undefined || applied.includes(by)) continue;
-    const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURES[by]}.`;
+  for (const [name, feature] of requestedFeatures) {
+    if (attributes[name] === undefined || applied.includes(feature)) continue;
+    const text = `Attribute ${name} has no effect here, because this consumer does not provide ${FEATURES[feature]}.`;
     yield { kind: 'not_applied', meant: name, name, text };
   }
 }
 
-function* missing(
+function* findMissing(
   attributes: Attributes,
   { expectsSequence = false }: CheckAttributesOptions,
 ): Generator<Finding> {
@@ -139,7 +143,7 @@ function* missing(
 }
 
 /** Normalizes case and separators. */
-const plain = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
-const CONTRACT = new Map(PUBLISHED_ATTRIBUTES.map((name) => [plain(name), name]));
+const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_.\s]/g, '');
+const NAMES_BY_NORMALIZED = new Map(PUBLISHED_ATTRIBUTES.map((name) => [normalizeName(name), name]));
 
-const shown = (name: string): string => (name.length > 60 ? `${name.slice(0, 60)}…` : name);
+const truncateName = (name: string): string => (name.length > 60 ? `${name.slice(0, 60)}…` : name);

@@ -1,13 +1,13 @@
 import { inTime } from '../async/time-limit.ts';
 import { systemClock } from '../core/clock.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 /** Closes the clients after `work` succeeds. After a failure they stay open: closing a client that still retries crashes. */
 export async function closeAfter(
-  work: Promise<Printed>,
+  work: Promise<CommandOutput>,
   close: () => Promise<void>,
   timeoutMs = 10_000,
-): Promise<Printed> {
+): Promise<CommandOutput> {
   const printed = await work;
   // A client waits for its open calls when it closes. A silent server must not hold back the result.
   const closed = close().then(() => true);

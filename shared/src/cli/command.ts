@@ -1,7 +1,7 @@
 /** A command is declared once. The parser and the help are derived from the declaration. */
 import type { InputOf, Parameter } from '../desk/core/parameters.ts';
 import type { Environment } from '../environment/index.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 export type CommandParameter<Value = unknown> = Parameter<Value> &
   Readonly<{
@@ -35,7 +35,7 @@ export type Command<Declared extends CommandParameters = CommandParameters, Requ
    * Load clients here with `import()`, so that help and usage errors stay fast. A command that writes its own output
    * returns its exit code, and the process then exits.
    */
-  run(request: Request): Promise<Printed | number>;
+  run(request: Request): Promise<CommandOutput | number>;
 }>;
 
 /** The top-level help lists groups and one-word commands. */
@@ -43,26 +43,26 @@ export type CommandTable = readonly (Command | Pick<Command, 'name' | 'summary'>
 
 /** Infers the types within a declaration, and hides them from the table. */
 export const command = <Declared extends CommandParameters, Request>(
-  declared: Command<Declared, Request>,
-): Command => declared;
+  declaration: Command<Declared, Request>,
+): Command => declaration;
 
 type Group<Shared extends CommandParameters, Operation, Request> = Readonly<{
   parameters: Shared;
   isLenient?: true;
   read(input: InputOf<Shared>, operation: Operation, environment: Environment): Request;
-  run(request: Request): Promise<Printed>;
+  run(request: Request): Promise<CommandOutput>;
 }>;
 
 /** Returns a `command` function for commands that share parameters and `run`. Their own parameters take precedence. */
 export const commandGroup =
   <Shared extends CommandParameters, Operation, Request>(group: Group<Shared, Operation, Request>) =>
-  <Own extends CommandParameters>(own: Omit<Command<Own, Operation>, 'run'>): Command => ({
+  <Own extends CommandParameters>(declaration: Omit<Command<Own, Operation>, 'run'>): Command => ({
     ...group,
-    ...own,
+    ...declaration,
     // The first spread puts the command's own parameters at the top of the help.
-    parameters: { ...own.parameters, ...group.parameters, ...own.parameters },
+    parameters: { ...declaration.parameters, ...group.parameters, ...declaration.parameters },
     read: (input, environment) =>
-      group.read(input as InputOf<Shared>, own.read(input as InputOf<Own>, environment), environment),
+      group.read(input as InputOf<Shared>, declaration.read(input as InputOf<Own>, environment), environment),
   });
 
 export const optionOf = (name: string): string =>

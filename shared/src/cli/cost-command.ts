@@ -1,9 +1,9 @@
 /** The `cost` command. It needs no project and no network. */
 import { choice, flag, required, withDefault } from '../desk/core/parameters.ts';
 import { type Command, command } from './command.ts';
-import { type CostQuestion, costs } from './cost.ts';
+import { type CostInputs, costs } from './cost.ts';
 import * as p from './parameters.ts';
-import { columns, type Printed } from './usage.ts';
+import { formatColumns, type CommandOutput } from './usage.ts';
 
 function decimal(help: string, min: number, max: number) {
   const parse = (text: string, label: string): number =>
@@ -47,7 +47,7 @@ export const COST_COMMAND: Command = command({
     duplicates,
     region,
   }),
-  run: async (question) => answerCost(question),
+  run: async (inputs) => reportCost(inputs),
 });
 
 /** `what` identifies a line in the JSON output, so its values never change. The table prints these labels. */
@@ -65,23 +65,23 @@ const LABELS: Readonly<Record<string, string>> = {
   'requests, and the time of their instances': 'Requests and instance time',
 };
 
-export function answerCost(question: CostQuestion): Printed {
+export function reportCost(question: CostInputs): CommandOutput {
   const lines = costs(question);
   const total = lines.reduce((sum, { dollars = 0 }) => sum + dollars, 0);
-  const money = (value: number): string => `$${value.toFixed(2)}`;
-  const million = total / ((question.rate * 30 * 86_400) / 1e6);
+  const formatDollars = (value: number): string => `$${value.toFixed(2)}`;
+  const perMillion = total / ((question.rate * 30 * 86_400) / 1e6);
   return {
-    object: { question, lines, total, perMillionMessages: million },
+    object: { question, lines, total, perMillionMessages: perMillion },
     lines: [
-      ...columns([
+      ...formatColumns([
         ...lines.map(({ what, amount, dollars }) => [
           LABELS[what] ?? what,
           amount,
-          dollars === undefined ? 'not priced' : money(dollars),
+          dollars === undefined ? 'not priced' : formatDollars(dollars),
         ]),
-        ['Total, excluding items that are not priced', '', money(total)],
+        ['Total, excluding items that are not priced', '', formatDollars(total)],
       ]),
-      `${money(million)} per million messages`,
+      `${formatDollars(perMillion)} per million messages`,
     ],
   };
 }

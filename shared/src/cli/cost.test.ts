@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { type CostQuestion, costs } from './cost.ts';
-import { answerCost } from './cost-command.ts';
+import { type CostInputs, costs } from './cost.ts';
+import { reportCost } from './cost-command.ts';
 import { readCommandLine } from '../fixtures/command-line.ts';
 import { CommandLineError } from './usage.ts';
 
 /** A million messages in a month. */
-const MILLION: CostQuestion = {
+const MILLION: CostInputs = {
   rate: 1e6 / (30 * 86_400),
   bytes: 1_000,
   once: 'off',
@@ -16,7 +16,7 @@ const MILLION: CostQuestion = {
   duplicates: 0,
   region: 'us-west1',
 };
-const dollars = (question: Partial<CostQuestion>, what: RegExp): string => {
+const dollars = (question: Partial<CostInputs>, what: RegExp): string => {
   const line = costs({ ...MILLION, ...question }).find((one) => what.test(one.what));
   return (line?.dollars ?? Number.NaN).toFixed(2);
 };
@@ -49,7 +49,7 @@ test('the estimate counts a delayed pipeline message twice in Pub/Sub and includ
 });
 
 test('an item without a list price is shown as not priced and excluded from the total', () => {
-  const { lines, object } = answerCost({ ...MILLION, once: 'redis' });
+  const { lines, object } = reportCost({ ...MILLION, once: 'redis' });
   assert.match(lines.join('\n'), /Deduplication in Redis, memory for 8 days +0\.0 GiB +not priced/);
   assert.ok(Number(Reflect.get(object, 'total')) < 1);
 });

@@ -3,7 +3,7 @@
  * without a verified price is reported only as an amount.
  */
 
-export type CostQuestion = Readonly<{
+export type CostInputs = Readonly<{
   /** Average messages per second. */
   rate: number;
   /** The size of one message in bytes, including its attributes. */
@@ -41,27 +41,31 @@ export const PRICES = {
   logByte: 0.5 / 2 ** 30,
 } as const;
 
-const SECONDS = 30 * 86_400;
+const SECONDS_PER_MONTH = 30 * 86_400;
 /** The minimum size that Pub/Sub bills for a message. */
-const LEAST_BYTES = 1_000;
+const MIN_BILLED_BYTES = 1_000;
 /** A typical size of a Cloud Run request log entry. */
 const LOG_LINE_BYTES = 1_200;
 const TASK_BYTES = 100_000;
 const TASK_OPERATION_BYTES = 32_768;
 const CHUNK_BYTES = 900_000;
 
-type Documents = Readonly<{ reads: number; writes: number; deletes: number }>;
+type DocumentOperations = Readonly<{ reads: number; writes: number; deletes: number }>;
 
-export function costs(question: CostQuestion): readonly CostLine[] {
-  const { rate, bytes, once, later, order, duplicates, region } = question;
-  const messages = rate * SECONDS;
+export function costs(inputs: CostInputs): readonly CostLine[] {
+  const { rate, bytes, once, later, order, duplicates, region } = inputs;
+  const messages = rate * SECONDS_PER_MONTH;
   const deliveries = messages * (1 + duplicates);
   // A delayed message passes through the source topic twice if it is also deduplicated or ordered.
   const passes = later !== 'off' && (once !== 'off' || order) ? 2 : 1;
-  const charged = Math.max(bytes, LEAST_BYTES);
-  const pubsub = deliveries * charged * passes + messages * charged * passes;
+  const billedBytes = Math.max(bytes, MIN_BILLED_BYTES);
+  const pubsubBytes = deliveries * billedBytes * passes + messages * billedBytes * passes;
 
-  const firestore = (what: string, count: number, { reads, writes, deletes }: Documents): CostLine => {
+  const firestoreLine = (
+    what: string,
+    count: number,
+    { reads, writes, deletes }: DocumentOperations,
+  ): CostLine => {
     const price = PRICES.firestore[region];
     return {
       what,
@@ -70,17 +74,24 @@ export function costs(question: CostQuestion): readonly CostLine[] {
     };
   };
   const lines: CostLine[] = [
-    { what: 'Pub/Sub, in and out of the function', amount: gib(pubsub), dollars: pubsub * PRICES.pubsubByte },
+    {
+      what: 'Pub/Sub, in and out of the function',
+      amount: gib(pubsubBytes),
+      dollars: pubsubBytes * PRICES.pubsubByte,
+    },
   ];
   if (once === 'firestore') {
-    lines.push(firestore('once, in Firestore', messages, { reads: 0, writes: 2, deletes: 1 }));
+    lines.push(firestoreLine('once, in Firestore', messages, { reads: 0, writes: 2, deletes: 1 }));
     if (duplicates > 0)
-      lines.push(firestore('once, duplicates', messages * duplicates, { reads: 1, writes: 1, deletes: 0 }));
+      lines.push(
+        firestoreLine('once, duplicates', messages * duplicates, { reads: 1, writes: 1, deletes: 0 }),
+      );
   }
   if (once === 'redis') {
     lines.push({ what: 'once, in Redis: memory for 8 days', amount: gib(rate * 8 * 86_400 * 104) });
   }
-  if (order) lines.push(firestore('in order, in its turn', messages, { reads: 0, writes: 2, deletes: 0 }));
+  if (order)
+    lines.push(firestoreLine('in order, in its turn', messages, { reads: 0, writes: 2, deletes: 0 }));
   if (later !== 'off') {
     const isLarge = bytes > TASK_BYTES;
     const operations = messages * 2 * Math.ceil((isLarge ? 1_000 : bytes) / TASK_OPERATION_BYTES);
@@ -91,30 +102,30 @@ export function costs(question: CostQuestion): readonly CostLine[] {
     });
     lines.push({
       what: 'later, published when due',
-      amount: gib(messages * charged),
-      dollars: messages * charged * PRICES.pubsubByte,
+      amount: gib(messages * billedBytes),
+      dollars: messages * billedBytes * PRICES.pubsubByte,
     });
-    if (isLarge) lines.push(firestore('later, large messages', messages, payload(bytes)));
+    if (isLarge) lines.push(firestoreLine('later, large messages', messages, payloadOperations(bytes)));
     if (later === 'ledger') {
-      lines.push(firestore('later, the schedule ledger', messages, { reads: 3, writes: 3, deletes: 1 }));
+      lines.push(firestoreLine('later, the schedule ledger', messages, { reads: 3, writes: 3, deletes: 1 }));
     }
   }
   const requests = deliveries * passes + (later === 'off' ? 0 : messages);
-  const logged = requests * LOG_LINE_BYTES;
+  const logBytes = requests * LOG_LINE_BYTES;
   lines.push({
     what: 'request logs of the functions and the republisher',
-    amount: gib(logged),
-    dollars: logged * PRICES.logByte,
+    amount: gib(logBytes),
+    dollars: logBytes * PRICES.logByte,
   });
   lines.push({ what: 'requests, and the time of their instances', amount: `${round(requests)} requests` });
   return lines;
 }
 
 /** Matches the counts measured for one chunk and for twelve. With several chunks, the first eight are written twice. */
-function payload(bytes: number): Documents {
+function payloadOperations(bytes: number): DocumentOperations {
   const chunks = Math.ceil(bytes / CHUNK_BYTES);
-  const twice = chunks === 1 ? 0 : Math.min(8, chunks);
-  return { reads: chunks + 3, writes: 2 * chunks + 2 + twice, deletes: chunks + 1 };
+  const rewrittenChunks = chunks === 1 ? 0 : Math.min(8, chunks);
+  return { reads: chunks + 3, writes: 2 * chunks + 2 + rewrittenChunks, deletes: chunks + 1 };
 }
 
 const round = (value: number): string => Math.round(value).toLocaleString('en-US');

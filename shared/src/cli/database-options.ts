@@ -15,8 +15,8 @@ export const isMongodb = (url: string | undefined): url is string =>
 export const parseIdentifier = (text: string, label: string): string =>
   isIdentifier(text) ? text : reject(label, text, IDENTIFIER_RULE);
 
-export const schemaName = (help: string, standard: string): CommandParameter<string> =>
-  withDefault(custom(help, parseIdentifier, 'NAME'), standard);
+export const schemaName = (help: string, defaultName: string): CommandParameter<string> =>
+  withDefault(custom(help, parseIdentifier, 'NAME'), defaultName);
 
 export function checkPostgresUrl(text: string, label: string): string {
   if (parsePostgresUrl(text) !== undefined) return text;

@@ -2,7 +2,7 @@
 import { sleep } from '../core/clock.ts';
 import { doctor } from '../desk/actions/diagnosis.ts';
 import type { Deployment } from '../desk/core/deployment.ts';
-import { type Diagnosis, examine, hasPassed } from '../desk/diagnosis/doctor.ts';
+import { type Diagnosis, runChecks, hasPassed } from '../desk/diagnosis/doctor.ts';
 import { type Output, printView } from './run-desk.ts';
 
 /** A new IAM grant can take seven minutes to apply: https://cloud.google.com/iam/docs/access-change-propagation */
@@ -20,9 +20,9 @@ export async function doctorAfterDeploy(
   const { clock } = deployment;
   const deadline = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
   for (let previous = ''; ; await sleep(clock, POLL_INTERVAL_MS)) {
-    let diagnosis = await examine(deployment);
+    let diagnosis = await runChecks(deployment);
     // The wait makes thousands of calls, and one lost call must not fail the deployment.
-    if (hasFault(diagnosis)) diagnosis = await examine(deployment);
+    if (hasFault(diagnosis)) diagnosis = await runChecks(deployment);
     const { findings } = diagnosis;
     const pending = [...new Set(findings.flatMap(({ awaits }) => awaits ?? []))].toSorted().join(', ');
     const isWaiting = pending !== '' && !hasFault(diagnosis);

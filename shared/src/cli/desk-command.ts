@@ -38,13 +38,15 @@ export const deskCommands = (
   run: (line: DeskLine) => Promise<number>,
 ): readonly Command[] =>
   ACTIONS.map((action): Command<CommandParameters, DeskLine> => {
-    const own = Object.entries(action.parameters);
+    const actionParameters = Object.entries(action.parameters);
     return {
       name: `desk ${action.name}`,
       summary: action.summary,
       example: exampleOf(action),
       parameters: {
-        ...Object.fromEntries(own.map(([name, parameter]) => [name, validateOnly(parameter, readFile)])),
+        ...Object.fromEntries(
+          actionParameters.map(([name, parameter]) => [name, validateOnly(parameter, readFile)]),
+        ),
         ...(action.isDraft && APPLY),
         ...COMMON,
       },
@@ -58,7 +60,7 @@ export const deskCommands = (
         } = values as Partial<{ yes: boolean; reason: string; config: string; json: boolean }>;
         if (yes && reason === '')
           throw new Error('Missing --reason. With --yes, say why you make this change.');
-        const input = Object.fromEntries(own.map(([name]) => [name, values[name]]));
+        const input = Object.fromEntries(actionParameters.map(([name]) => [name, values[name]]));
         return { action, input, config, json: json === true, applyFor: yes ? reason : undefined };
       },
       run,
@@ -68,11 +70,11 @@ export const deskCommands = (
 /** `perform` parses the input itself, so the command passes each value on as the HTTP API would receive it. */
 const validateOnly = (parameter: Parameter, readFile: ReadFile): Parameter => ({
   ...parameter,
-  parse(label, given) {
+  parse(label, rawValue) {
     // An unset shell variable must not widen a selection, as an empty form field does.
-    if (given === '') throw new Error(`${label} is empty.`);
-    const isFile = parameter.kind === 'bytes' && typeof given === 'string';
-    const value = isFile ? readFile(given).toString('base64') : given;
+    if (rawValue === '') throw new Error(`${label} is empty.`);
+    const isFile = parameter.kind === 'bytes' && typeof rawValue === 'string';
+    const value = isFile ? readFile(rawValue).toString('base64') : rawValue;
     parameter.parse(label, value === '' ? undefined : value);
     return value;
   },
@@ -119,8 +121,8 @@ export function commandOf({ action: command, input }: Call): string {
   const options: string[] = [];
   for (const [name, parameter] of Object.entries(parameters)) {
     // A form is filled in with the bytes themselves, but a command takes the name of a file.
-    const given = parameter.kind === 'bytes' ? undefined : input[name];
-    const value = given ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
+    const rawValue = parameter.kind === 'bytes' ? undefined : input[name];
+    const value = rawValue ?? (parameter.isRequired ? name.toUpperCase() : parameter.placeholder);
     if (value === undefined || (!parameter.isRequired && value === parameter.parse(name, undefined)))
       continue;
     const texts = [value].flat().map(String);

@@ -35,9 +35,11 @@ export function findEmulatorPackage(library: string, cwd: string): string {
     `  npm install --save-dev ./${EMULATOR}-${version}.tgz`;
   if (folder === undefined)
     throw new CommandError(`This command needs the package ${EMULATOR}, which is not installed. ${advice}`);
-  const found = readManifest(folder).version;
-  if (found !== version)
-    throw new CommandError(`${EMULATOR} is at version ${found}, but the library is at ${version}. ${advice}`);
+  const installedVersion = readManifest(folder).version;
+  if (installedVersion !== version)
+    throw new CommandError(
+      `${EMULATOR} is at version ${installedVersion}, but the library is at ${version}. ${advice}`,
+    );
   if (!existsSync(join(folder, ENTRY)))
     throw new CommandError(`The installed ${EMULATOR} is an older build without this command. ${advice}`);
   return folder;

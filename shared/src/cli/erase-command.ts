@@ -24,7 +24,7 @@ export const ERASE_COMMAND: Command = command({
   },
   read({ dedupId, messageId, latestKey, consumer, subscription, dryRun, ...input }, environment) {
     const { prefix, ...firestore } = p.readFirestore(input, environment);
-    if ([dedupId, messageId, latestKey].filter((given) => given !== undefined).length !== 1)
+    if ([dedupId, messageId, latestKey].filter((value) => value !== undefined).length !== 1)
       throw new Error('Pass either --dedup-id or --message-id, or --latest-key for newest wins.');
     const identity = dedupId ?? messageId ?? latestKey;
     if (!identity) throw new Error('The ID is empty.');

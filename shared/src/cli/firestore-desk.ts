@@ -72,8 +72,8 @@ async function chooseEnvironment(file: string | undefined): Promise<Environment>
 /** The clock of a local stack may have been moved, and drafts and records expire by it. */
 async function clockOf(localStack: string | undefined): Promise<Clock> {
   if (localStack === undefined) return systemClock();
-  const answer = await fetch(`${localStack}/clock`, { signal: AbortSignal.timeout(30_000) });
-  const aheadMs = ((await answer.json()) as Readonly<{ nowMs: number }>).nowMs - Date.now();
+  const response = await fetch(`${localStack}/clock`, { signal: AbortSignal.timeout(30_000) });
+  const aheadMs = ((await response.json()) as Readonly<{ nowMs: number }>).nowMs - Date.now();
   return { ...systemClock(), now: () => Date.now() + aheadMs };
 }
 
@@ -88,25 +88,25 @@ function userName(): string {
 
 async function readDescription(file: string | undefined, environment: Environment): Promise<Description> {
   const control = file === undefined ? optional(environment, 'LOCAL_STACK_CONTROL') : undefined;
-  const place = control === undefined ? (file ?? DEFAULT_FILE) : `${control}/guarantees.json`;
+  const location = control === undefined ? (file ?? DEFAULT_FILE) : `${control}/guarantees.json`;
   let text: string;
   let document: Document;
   try {
     text =
       control === undefined
-        ? readText(place)
-        : await (await fetch(place, { signal: AbortSignal.timeout(30_000) })).text();
-    document = parseJsonDocument(text, place);
-    if (document.value === undefined) throw new InputError(place, 1, 'the file is empty');
+        ? readText(location)
+        : await (await fetch(location, { signal: AbortSignal.timeout(30_000) })).text();
+    document = parseJsonDocument(text, location);
+    if (document.value === undefined) throw new InputError(location, 1, 'the file is empty');
   } catch (error) {
-    if (/\.ya?ml$/.test(place))
+    if (/\.ya?ml$/.test(location))
       throw new CommandLineError(
-        `--config needs a deployment's guarantees.json, not ${place}. "deploy" writes it under .pubsub-guarantees/deploy/. To use the running "dev", leave out --config.`,
+        `--config needs a deployment's guarantees.json, not ${location}. "deploy" writes it under .pubsub-guarantees/deploy/. To use the running "dev", leave out --config.`,
       );
     if (error instanceof InputError && error.line !== undefined) throw new CommandLineError(error.message);
     const cause = error instanceof InputError ? error.problem : textOf(error);
     throw new CommandLineError(
-      `${place} cannot be read (${cause}). Pass --config FILE, start "dev", or export the variables that the local stack prints.`,
+      `${location} cannot be read (${cause}). Pass --config FILE, start "dev", or export the variables that the local stack prints.`,
     );
   }
   try {
@@ -114,7 +114,7 @@ async function readDescription(file: string | undefined, environment: Environmen
   } catch (error) {
     if (error instanceof ConfigError) {
       const line = lineOfError(document, error.message.replace(/^description\./, ''));
-      error.message = `${place}:${line}: ${error.message}`;
+      error.message = `${location}:${line}: ${error.message}`;
     }
     throw error;
   }

@@ -6,7 +6,7 @@ import { Firestore, Timestamp } from '@google-cloud/firestore';
 import { PermanentError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { dataOf } from '../firestore/values.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 /** `key` is the hash of the message's identity, which names the record. */
 export type EraseLine = Readonly<{
@@ -17,17 +17,22 @@ export type EraseLine = Readonly<{
 }>;
 
 /** Rejects with PermanentError `IN_PROGRESS` if a handler may still be running under the record. */
-export async function runErase({ project, database, collection, command }: EraseLine): Promise<Printed> {
+export async function runErase({
+  project,
+  database,
+  collection,
+  command,
+}: EraseLine): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const record = firestore.collection(collection).doc(command.key);
   const { call } = boundedCalls({ callTimeout: '30s' });
-  const found = await call('read of a claim', () => record.get());
+  const snapshot = await call('read of a claim', () => record.get());
   const name = `${collection}/${command.key}`;
-  if (!found.exists || found.updateTime === undefined) {
+  if (!snapshot.exists || snapshot.updateTime === undefined) {
     await firestore.terminate();
     return { object: { record: name, found: false, erased: false }, lines: [`There is no record ${name}.`] };
   }
-  const { state, writtenAt, doneAt = writtenAt } = dataOf(found) ?? {};
+  const { state, writtenAt, doneAt = writtenAt } = dataOf(snapshot) ?? {};
   // Only a newest-wins record can be `failed`. No handler holds its lease.
   if (state !== 'done' && state !== 'failed') {
     await firestore.terminate();
@@ -36,12 +41,12 @@ export async function runErase({ project, database, collection, command }: Erase
       `The record ${name} is ${String(state)}, so a handler may still be running. Erasing it could run the message twice at once. Try again when the message is done.`,
     );
   }
-  const since = doneAt instanceof Timestamp ? doneAt.toDate().toISOString() : 'an unknown time';
-  const unchanged = { lastUpdateTime: found.updateTime };
-  if (!command.isDry) await call('removal of a claim', () => record.delete(unchanged));
+  const doneAtText = doneAt instanceof Timestamp ? doneAt.toDate().toISOString() : 'an unknown time';
+  const precondition = { lastUpdateTime: snapshot.updateTime };
+  if (!command.isDry) await call('removal of a claim', () => record.delete(precondition));
   await firestore.terminate();
   return {
-    object: { record: name, found: true, erased: !command.isDry, doneAt: since },
-    lines: [`${command.isDry ? 'would erase' : 'erased'} ${name}, ${state} at ${since}`],
+    object: { record: name, found: true, erased: !command.isDry, doneAt: doneAtText },
+    lines: [`${command.isDry ? 'would erase' : 'erased'} ${name}, ${state} at ${doneAtText}`],
   };
 }

@@ -3,7 +3,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
 import { closeAfter } from './closing.ts';
 import { type OutboxCommand, runOutbox } from './run-outbox.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 export type OutboxLine = Readonly<
   Record<'project' | 'database' | 'rows' | 'streams' | 'counters', string> & {
@@ -12,7 +12,12 @@ export type OutboxLine = Readonly<
   }
 >;
 
-export function runInFirestore({ project, database, command, ...options }: OutboxLine): Promise<Printed> {
+export function runInFirestore({
+  project,
+  database,
+  command,
+  ...options
+}: OutboxLine): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   return closeAfter(runOutbox(firestoreOutbox(firestore, options), command), () => firestore.terminate());
 }

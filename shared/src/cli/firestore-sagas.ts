@@ -7,12 +7,12 @@ import { firestoreSagas } from '../sagas/firestore/index.ts';
 import { sagas } from '../sagas/sagas.ts';
 import { closeAfter } from './closing.ts';
 import { runSagas, type SagasCommand } from './run-sagas.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 export type SagasLine = Readonly<Record<'project' | 'database' | 'collection' | 'consumer', string>> &
   Readonly<{ command: SagasCommand; topic?: string; wait: Duration }>;
 
-export function runInFirestore(line: SagasLine): Promise<Printed> {
+export function runInFirestore(line: SagasLine): Promise<CommandOutput> {
   // The topic is absent only if the command publishes nothing.
   const { project, database, collection, consumer, topic = 'none', wait: answerTimeout } = line;
   const firestore = new Firestore({ projectId: project, databaseId: database });

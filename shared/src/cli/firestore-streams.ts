@@ -5,7 +5,7 @@ import { firestoreStreams } from '../order/firestore/index.ts';
 import { orderedDelivery } from '../order/in-order.ts';
 import { closeAfter } from './closing.ts';
 import { runStreams, type StreamsCommand } from './run-streams.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 export type StreamsLine = Readonly<{
   project: string;
@@ -23,7 +23,7 @@ export type StreamsLine = Readonly<{
   isOrders?: true;
 }>;
 
-export async function runInFirestore(line: StreamsLine): Promise<Printed> {
+export async function runInFirestore(line: StreamsLine): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: line.project, databaseId: line.database });
   const store = firestoreStreams(firestore, { collection: line.collection });
   const { deadLetterTopic, command, scope: streamScope } = line;

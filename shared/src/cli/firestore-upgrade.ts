@@ -2,7 +2,7 @@
 import { Firestore } from '@google-cloud/firestore';
 import { type Counts, type Kind, MAX_PROBLEMS, type UpgradeReport } from '../upgrade/report.ts';
 import { upgrade, type UpgradeOptions } from '../upgrade/upgrade.ts';
-import { columns, type Printed } from './usage.ts';
+import { formatColumns, type CommandOutput } from './usage.ts';
 
 export type UpgradeLine = Readonly<{ project: string; database: string; options: UpgradeOptions }>;
 
@@ -15,7 +15,7 @@ const LABELS: Readonly<Record<Kind, string>> = {
   heldMessages: 'held messages',
 };
 
-export async function runUpgrade({ project, database, options }: UpgradeLine): Promise<Printed> {
+export async function runUpgrade({ project, database, options }: UpgradeLine): Promise<CommandOutput> {
   const firestore = new Firestore({ projectId: project, databaseId: database });
   const progress = progressDisplay(process.stderr);
   const report = await upgrade(firestore, { ...options, onProgress: progress.update }).finally(
@@ -61,7 +61,7 @@ function table({ dryRun, counts }: UpgradeReport): readonly string[] {
     const values = kind === 'heldMessages' ? [upgraded] : [upgraded, current, failed];
     return [label, ...values.map(String)];
   });
-  return columns([['', dryRun ? 'TO UPGRADE' : 'UPGRADED', 'ALREADY CURRENT', 'FAILED'], ...rows]);
+  return formatColumns([['', dryRun ? 'TO UPGRADE' : 'UPGRADED', 'ALREADY CURRENT', 'FAILED'], ...rows]);
 }
 
 function problemLines({ problems }: UpgradeReport): readonly string[] {

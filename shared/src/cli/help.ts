@@ -58,8 +58,8 @@ function describe({ help, choices, variable, isRequired }: CommandParameter): st
 /** A long example continues on a second line, in a form that a shell accepts. */
 function exampleOf({ name, example }: Command): string {
   const line = `  ${PROGRAM} ${name} ${example}`.trimEnd();
-  const at = line.length > MAX_COLUMNS ? line.lastIndexOf(' --', MAX_COLUMNS - 2) : -1;
-  return `Example:\n${at < 0 ? line : `${line.slice(0, at)} \\\n   ${line.slice(at)}`}`;
+  const breakIndex = line.length > MAX_COLUMNS ? line.lastIndexOf(' --', MAX_COLUMNS - 2) : -1;
+  return `Example:\n${breakIndex < 0 ? line : `${line.slice(0, breakIndex)} \\\n   ${line.slice(breakIndex)}`}`;
 }
 
 const paragraphs = (...texts: readonly (string | undefined)[]): string => texts.filter(Boolean).join('\n\n');

@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative, sep } from 'node:path';
-import { CommandError, type Printed } from './usage.ts';
+import { CommandError, type CommandOutput } from './usage.ts';
 
 const SCHEMA = 'pubsub-guarantees.schema.json';
 
@@ -24,7 +24,7 @@ app.subscribe('billing', async (message) => {
 });
 `;
 
-export function runInit(folder: string): Printed {
+export function runInit(folder: string): CommandOutput {
   // Node runs .mts and .mjs files as ES modules whatever the project's package.json says.
   const subscriber = process.features.typescript ? 'subscriber.mts' : 'subscriber.mjs';
   const files = {
@@ -61,11 +61,11 @@ function createFile(path: string, text: string): boolean {
 
 /** Avoids the package's real path, which contains its version under pnpm. A git install has the emulator inside. */
 function findSchema(folder: string): string {
-  const places = ['pubsub-guarantees-emulator', 'pubsub-guarantees/emulator'];
+  const packageFolders = ['pubsub-guarantees-emulator', 'pubsub-guarantees/emulator'];
   const found = (createRequire(join(folder, 'package.json')).resolve.paths('pubsub-guarantees') ?? [])
-    .flatMap((modules) => places.map((place) => join(modules, place, SCHEMA)))
+    .flatMap((modules) => packageFolders.map((packageFolder) => join(modules, packageFolder, SCHEMA)))
     .find((path) => existsSync(path));
-  if (found === undefined) return `./node_modules/${places[0]}/${SCHEMA}`;
+  if (found === undefined) return `./node_modules/${packageFolders[0]}/${SCHEMA}`;
   return relative(folder, found)
     .replaceAll(sep, '/')
     .replace(/^(?!\.)/, './');

@@ -16,8 +16,8 @@ export async function* readLines(
   let pieces: Buffer[] = [];
   let length = 0;
   const endLine = (): readonly Line[] => {
-    const whole = Buffer.concat(pieces);
-    const line = whole.at(-1) === CR ? whole.subarray(0, -1) : whole;
+    const rawLine = Buffer.concat(pieces);
+    const line = rawLine.at(-1) === CR ? rawLine.subarray(0, -1) : rawLine;
     const bytes = number === 1 ? stripByteOrderMark(line) : line;
     [pieces, length] = [[], 0];
     number += 1;

@@ -66,13 +66,21 @@ const jobId = (help: string) =>
     isJobId(text) ? text : p.reject(label, text, 'a job ID from "jobs list"'),
   );
 
-const LISTING = { role: p.string('filter by role'), page: jobId(p.PAGE_TOKEN.help), pageSize: p.PAGE_SIZE };
-const ALSO: readonly AlsoMigrated[] = ['outbox', 'inbox', 'sagas'];
+const LIST_PARAMETERS = {
+  role: p.string('filter by role'),
+  page: jobId(p.PAGE_TOKEN.help),
+  pageSize: p.PAGE_SIZE,
+};
+const ALSO_MIGRATED_STORES: readonly AlsoMigrated[] = ['outbox', 'inbox', 'sagas'];
 
 const parseAlso = (text: string, label: string): readonly AlsoMigrated[] =>
   text
     .split(',')
-    .map((name) => ALSO.find((known) => known === name) ?? p.reject(label, name, ALSO.join(', ')));
+    .map(
+      (name) =>
+        ALSO_MIGRATED_STORES.find((feature) => feature === name) ??
+        p.reject(label, name, ALSO_MIGRATED_STORES.join(', ')),
+    );
 
 /** Several grants for the same account add up. */
 function parseGrants(texts: readonly string[]): Grants {
@@ -81,13 +89,16 @@ function parseGrants(texts: readonly string[]): Grants {
     const [, account = '', roles = ''] =
       /^([^=]+)=(\*|[\w.-]+(?:,[\w.-]+)*)$/.exec(text) ??
       p.reject('--grant', text, 'ACCOUNT=ROLE,ROLE or ACCOUNT=*');
-    const before = grants.get(parseIdentifier(account, 'The account in --grant')) ?? [];
-    grants.set(account, before === '*' || roles === '*' ? '*' : [...before, ...roles.split(',')]);
+    const existingRoles = grants.get(parseIdentifier(account, 'The account in --grant')) ?? [];
+    grants.set(
+      account,
+      existingRoles === '*' || roles === '*' ? '*' : [...existingRoles, ...roles.split(',')],
+    );
   }
   return Object.fromEntries(grants);
 }
 
-const forOneJob = (kind: 'show' | 'cancel', summary: string): Command =>
+const singleJobCommand = (kind: 'show' | 'cancel', summary: string): Command =>
   command({
     name: `jobs ${kind}`,
     summary,
@@ -97,7 +108,7 @@ const forOneJob = (kind: 'show' | 'cancel', summary: string): Command =>
     read: ({ id }) => ({ kind, id }),
   });
 
-const forDeadJobs = (kind: 'relaunch' | 'discard', summary: string): Command =>
+const deadJobsCommand = (kind: 'relaunch' | 'discard', summary: string): Command =>
   command({
     name: `jobs ${kind}`,
     summary,
@@ -112,23 +123,23 @@ export const JOBS_COMMANDS: readonly Command[] = [
     name: 'jobs list',
     summary: 'List unfinished jobs, newest first.',
     example: '--role export --state waiting',
-    parameters: { state: choice('filter by state', ['ready', 'running', 'waiting']), ...LISTING },
+    parameters: { state: choice('filter by state', ['ready', 'running', 'waiting']), ...LIST_PARAMETERS },
     read: ({ state, role, page, pageSize }) => ({
       kind: 'list',
       query: { pageSize, ...p.defined({ pageToken: page, state, role }) },
     }),
   }),
-  forOneJob('show', 'Show the payload, lease, last error and runs of a job.'),
-  forOneJob('cancel', 'Cancel a job. Prints cancelled, requested (the job is running) or tooLate.'),
+  singleJobCommand('show', 'Show the payload, lease, last error and runs of a job.'),
+  singleJobCommand('cancel', 'Cancel a job. Prints cancelled, requested (the job is running) or tooLate.'),
   command({
     name: 'jobs dead',
     summary: 'List dead jobs with their errors, newest first.',
     example: '--role export',
-    parameters: LISTING,
+    parameters: LIST_PARAMETERS,
     read: ({ role, page, pageSize }) => ({ kind: 'dead', pageSize, ...p.defined({ page, role }) }),
   }),
-  forDeadJobs('relaunch', 'Run dead jobs again, with the same ID and key.'),
-  forDeadJobs('discard', 'Delete dead jobs permanently.'),
+  deadJobsCommand('relaunch', 'Run dead jobs again, with the same ID and key.'),
+  deadJobsCommand('discard', 'Delete dead jobs permanently.'),
   command({
     name: 'jobs health',
     summary: 'Check the backlog, pick-up time and snapshot age. Exits with code 1 on a problem.',

@@ -2,7 +2,7 @@
 import type { Db } from 'mongodb';
 import { ConfigError } from '../core/errors.ts';
 import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
-import { connect, operatedJobs } from '../jobs/mongodb/operated.ts';
+import { connect, openJobsForOperator } from '../jobs/mongodb/operated.ts';
 import type { Database } from './database-options.ts';
 import type { JobsPorts } from './run-jobs.ts';
 
@@ -11,7 +11,7 @@ export async function openJobs({
   schema: collection,
 }: Database): Promise<JobsPorts & Readonly<{ close(): Promise<void> }>> {
   const db = await openMongodb(url);
-  return { ...operatedJobs(db, collection), migrate: () => migrateMongodbJobs(db, { collection }) };
+  return { ...openJobsForOperator(db, collection), migrate: () => migrateMongodbJobs(db, { collection }) };
 }
 
 /** Rejects with ConfigError. */

@@ -6,7 +6,7 @@ import { PermanentError } from '../core/errors.ts';
 import type { StreamOperations, StreamStatus, StreamView } from '../order/admin.ts';
 import type { ListedState } from '../order/stream-store.ts';
 import { reject } from './parameters.ts';
-import { shown } from './usage.ts';
+import { escapeForTerminal } from './usage.ts';
 
 const OLD_STATES: Readonly<Partial<Record<StreamStatus, string>>> = { blocked: 'halted', due: 'ready' };
 
@@ -42,6 +42,6 @@ export async function findSource(streams: StreamOperations, consumer: string, ke
     .join(', ');
   throw new PermanentError(
     'STREAM_UNKNOWN',
-    `The key ${shown(key)} has a stream in several sources: ${found}. Use \`streams\` with --source or --scope.`,
+    `The key ${escapeForTerminal(key)} has a stream in several sources: ${found}. Use \`streams\` with --source or --scope.`,
   );
 }

@@ -1,7 +1,7 @@
 /** Parameter types that the command line adds to Desk's, and the parameters that several commands share. */
 import { readVariable } from '../app/settings.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { flag, withDefault } from '../desk/core/parameters.ts';
 import { type Environment, firestoreNames, optional, project } from '../environment/index.ts';
 import type { CommandParameter } from './command.ts';
@@ -17,14 +17,15 @@ export const custom = <Value>(
   kind: 'text',
   help,
   placeholder,
-  parse: (label, given) => (typeof given === 'string' ? convert(given, label) : undefined),
+  parse: (label, rawValue) => (typeof rawValue === 'string' ? convert(rawValue, label) : undefined),
 });
 
 /** An option that can be repeated, or all remaining operands. */
 export const repeated = <Value>(parameter: Optional<Value>): CommandParameter<readonly Value[]> => ({
   ...parameter,
   kind: 'list',
-  parse: (label, given = []) => (given as string[]).map((text) => parameter.parse(label, text) as Value),
+  parse: (label, rawValue = []) =>
+    (rawValue as string[]).map((text) => parameter.parse(label, text) as Value),
 });
 
 export const hidden = <Value>(parameter: CommandParameter<Value>): CommandParameter<Value> => ({
@@ -38,7 +39,7 @@ export const string = (help: string, variable?: string): Optional<string> => ({
 });
 
 export function reject(label: string, text: string, expected: string): never {
-  throw refused(label, text, expected);
+  throw optionError(label, text, expected);
 }
 
 export function integer(help: string, min: number, max = Infinity, digits = /^\d{1,9}$/): Optional<number> {

@@ -21,19 +21,19 @@ export function parseCommandLine(
       .filter(({ name }) => startsWith(words, name))
       .toSorted((a, b) => b.name.length - a.name.length)[0];
   // To find a name among options, the parser must know which options take a value.
-  const lenient = commands.filter(({ isLenient }) => isLenient);
-  const loose = tokenize(lenient, moveRowIds(args));
-  const command = find(args) ?? find(loose.positionals);
+  const lenientCommands = commands.filter(({ isLenient }) => isLenient);
+  const lenientParse = tokenize(lenientCommands, moveRowIds(args));
+  const command = find(args) ?? find(lenientParse.positionals);
   if (command === undefined) {
-    const group = groupOf(table, loose.positionals);
-    if (loose.values['help'] === true) return groupHelp(table, group);
+    const group = groupOf(table, lenientParse.positionals);
+    if (lenientParse.values['help'] === true) return groupHelp(table, group);
     // Some commands have a --version option, whose error would mislead here.
     if (args.join(' ') === '--version')
       throw new CommandLineError('To see the version, run "npm ls pubsub-guarantees".');
     // The value of a misspelled option looks like a command name, and may contain a password.
-    if (!startsWith(args, loose.positionals.slice(0, group.length + 1).join(' ')))
-      checkOptions(commands, loose);
-    throw unknownCommand(table, group, loose.positionals[group.length]);
+    if (!startsWith(args, lenientParse.positionals.slice(0, group.length + 1).join(' ')))
+      checkOptions(commands, lenientParse);
+    throw unknownCommand(table, group, lenientParse.positionals[group.length]);
   }
   const parsed = tokenize([command], command.isLenient ? moveRowIds(args) : args);
   if (parsed.values['help'] === true) return commandHelp(command);
@@ -80,8 +80,8 @@ function checkOptions(commands: readonly Command[], { tokens }: Parsed): void {
     const { name, rawName, value, inlineValue } = token;
     const type = options.get(name)?.type;
     if (type === undefined) {
-      const known = [...options.keys()].map((option) => `--${option}`);
-      throw new CommandLineError(`Unknown option "${rawName}".${suggest(name, known)}`);
+      const knownNames = [...options.keys()].map((option) => `--${option}`);
+      throw new CommandLineError(`Unknown option "${rawName}".${suggest(name, knownNames)}`);
     }
     if (type === 'boolean' && value !== undefined) throw new CommandLineError(`${rawName} takes no value.`);
     if (type === 'string' && (value === undefined || (!inlineValue && /^-./s.test(value))))
@@ -99,14 +99,16 @@ function readInput(command: Command, parsed: Parsed, environment: Environment): 
   if (rest.includes('')) throw new Error(`An argument is empty. Expected: ${usageOf(command)}.`);
   const input: Record<string, unknown> = {};
   for (const [name, { kind, help, variable, isRequired, parse }] of Object.entries(parameters)) {
-    const at = operands.indexOf(name);
-    const operand = kind === 'list' && at < rest.length ? rest.slice(at) : rest[at];
-    const given =
-      (at < 0 ? parsed.values[optionOf(name)] : operand) ?? (variable && optional(environment, variable));
+    const operandIndex = operands.indexOf(name);
+    const operand =
+      kind === 'list' && operandIndex < rest.length ? rest.slice(operandIndex) : rest[operandIndex];
+    const rawValue =
+      (operandIndex < 0 ? parsed.values[optionOf(name)] : operand) ??
+      (variable && optional(environment, variable));
     const label = labelOf(command, name);
-    if (given === undefined && isRequired)
+    if (rawValue === undefined && isRequired)
       throw new Error(`Missing ${label} (${help}).${variable ? ` Pass it, or set ${variable}.` : ''}`);
-    input[name] = parse(label, given);
+    input[name] = parse(label, rawValue);
   }
   return input;
 }
@@ -129,9 +131,9 @@ function unknownCommand(table: CommandTable, group: readonly string[], word?: st
   return new CommandLineError(`${problem} Commands: ${names.join(', ')}.`);
 }
 
-function suggest(word: string, known: readonly string[]): string {
-  const bare = known.map((name) => name.replace(/^--/, ''));
-  const match = known[bare.indexOf(nearest(word, bare) ?? '')];
+function suggest(word: string, knownNames: readonly string[]): string {
+  const namesWithoutDashes = knownNames.map((name) => name.replace(/^--/, ''));
+  const match = knownNames[namesWithoutDashes.indexOf(nearest(word, namesWithoutDashes) ?? '')];
   return match === undefined ? '' : ` Did you mean "${match}"?`;
 }
 

@@ -3,12 +3,12 @@ import { postgresClaims } from '../dedup/postgres/index.ts';
 import { closeAfter } from './closing.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 /** Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
-export async function tidyClaims(line: Database): Promise<Printed> {
+export async function tidyClaims(line: Database): Promise<CommandOutput> {
   const { pool, close } = await openDatabase(line, 2);
-  const tidy = async (): Promise<Printed> => {
+  const tidy = async (): Promise<CommandOutput> => {
     const deleted = await postgresClaims(pool, { schema: line.schema }).deleteExpired();
     return { object: { deleted }, lines: [`deleted rows: ${deleted}`] };
   };

@@ -20,16 +20,16 @@ type Connection = Readonly<{
 
 /** `connections` is the pool size. Rejects with ConfigError `CLIENT_MISSING` if `pg` is not installed. */
 export async function openDatabase({ url }: Database, connections: number): Promise<Connection> {
-  const { Client, Pool } = await loaded();
+  const { Client, Pool } = await loadPg();
   const name = 'pubsub-guarantees';
-  const of = (connectionString: string | undefined) =>
+  const connectionOptions = (connectionString: string | undefined) =>
     connectionString === undefined ? {} : { connectionString };
-  const pool = new Pool({ application_name: name, max: connections, ...of(url) });
+  const pool = new Pool({ application_name: name, max: connections, ...connectionOptions(url) });
   // The pool replaces a broken idle connection. Without this listener, the error would crash the process.
   pool.on('error', () => {});
   return {
     pool,
-    listenAt: (direct) => new Client({ application_name: name, ...of(direct) }),
+    listenAt: (directUrl) => new Client({ application_name: name, ...connectionOptions(directUrl) }),
     close: () => pool.end(),
   };
 }
@@ -54,7 +54,7 @@ const MIGRATIONS: Readonly<Record<AlsoMigrated, typeof migrateOutbox>> = {
   sagas: migrateSagas,
 };
 
-async function loaded(): Promise<typeof pg> {
+async function loadPg(): Promise<typeof pg> {
   try {
     return (await import('pg')).default;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Runs or prints the migrations of the Postgres schemas. */
 import { CLAIM_TABLES } from '../dedup/postgres/tables.ts';
 import { INBOX_TABLES } from '../dedup/postgres-inbox/tables.ts';
-import { jobsPlan } from '../jobs/postgres/plan.ts';
+import { jobsMigrationPlan } from '../jobs/postgres/plan.ts';
 import { OUTBOX_NOTICE, OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
 import { migrationScript } from '../postgres/migration-script.ts';
 import { type MigrationPlan, migrateStore, storePlan } from '../postgres/migrations.ts';
@@ -10,7 +10,7 @@ import { closeAfter } from './closing.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { AlsoMigrated, Grants } from './run-jobs.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 const TABLES = { claims: CLAIM_TABLES, inbox: INBOX_TABLES, outbox: OUTBOX_TABLES, sagas: SAGA_TABLES };
 
@@ -18,18 +18,18 @@ export type StoreName = keyof typeof TABLES;
 
 type MigrateLine = Database & Readonly<{ store: StoreName; grants: readonly string[]; print?: boolean }>;
 
-function printPlans(plans: readonly MigrationPlan[]): Printed {
+function printPlans(plans: readonly MigrationPlan[]): CommandOutput {
   const hasOutbox = plans.some(({ table }) => table === OUTBOX_TABLES.table);
   const sql = migrationScript(plans) + (hasOutbox ? `\n-- ${OUTBOX_NOTICE}` : '');
   return { object: { sql }, lines: sql.split('\n') };
 }
 
 /** Rejects with ConfigError `CLIENT_MISSING` if it has to connect and `pg` is not installed. */
-export async function runMigrate(line: MigrateLine): Promise<Printed> {
+export async function runMigrate(line: MigrateLine): Promise<CommandOutput> {
   const { store, schema, grants } = line;
   if (line.print) return printPlans([storePlan(TABLES[store], schema, grants)]);
   const { pool, close } = await openDatabase(line, 2);
-  const migrate = async (): Promise<Printed> => {
+  const migrate = async (): Promise<CommandOutput> => {
     await migrateStore(pool, { schema, grants }, TABLES[store]);
     return {
       object: { migrated: true },
@@ -39,8 +39,12 @@ export async function runMigrate(line: MigrateLine): Promise<Printed> {
   return closeAfter(migrate(), close);
 }
 
-export const printJobsMigration = (schema: string, grants: Grants, also: readonly AlsoMigrated[]): Printed =>
+export const printJobsMigration = (
+  schema: string,
+  grants: Grants,
+  also: readonly AlsoMigrated[],
+): CommandOutput =>
   printPlans([
-    jobsPlan(schema, grants),
+    jobsMigrationPlan(schema, grants),
     ...also.map((store) => storePlan(TABLES[store], store, Object.keys(grants))),
   ]);

@@ -4,9 +4,11 @@ import { closeAfter } from './closing.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import { type OutboxCommand, runOutbox } from './run-outbox.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
-export async function runInPostgres(line: Database & Readonly<{ command: OutboxCommand }>): Promise<Printed> {
+export async function runInPostgres(
+  line: Database & Readonly<{ command: OutboxCommand }>,
+): Promise<CommandOutput> {
   const { pool, close } = await openDatabase(line, 2);
   return closeAfter(runOutbox(postgresOutboxAdmin(pool, line.schema), line.command), close);
 }

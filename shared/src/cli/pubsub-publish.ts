@@ -5,7 +5,7 @@ import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { type Line, readLines } from './input-lines.ts';
 import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
-import { CommandError, type Printed } from './usage.ts';
+import { CommandError, type CommandOutput } from './usage.ts';
 
 /** The most messages that are in flight, which is also Pub/Sub's limit for one request. */
 const BATCH_MESSAGES = 1_000;
@@ -13,7 +13,7 @@ const BATCH_MESSAGES = 1_000;
 type PublishRequest = TopicRequest & Readonly<{ parts: MessageParts }>;
 type Publish = (message: OutgoingMessage) => Promise<string>;
 
-export async function runPublish(request: PublishRequest): Promise<Printed> {
+export async function runPublish(request: PublishRequest): Promise<CommandOutput> {
   const { parts } = request;
   const { client, topic, label, notFound } = await openTarget(request);
   const { pubsubPublisher } = await import('../publish/pubsub.ts');
@@ -25,11 +25,12 @@ export async function runPublish(request: PublishRequest): Promise<Printed> {
   const published =
     parts.data !== undefined || parts.cancel
       ? `message ${await publish(outgoing(topic, parts))}`
-      : countOf(await publishInput(publish, topic, parts));
+      : formatMessageCount(await publishInput(publish, topic, parts));
   return { object: {}, lines: [`Published ${published} to ${label}.`], hasOpenClient: true };
 }
 
-const countOf = (messages: number): string => `${messages} ${messages === 1 ? 'message' : 'messages'}`;
+const formatMessageCount = (messages: number): string =>
+  `${messages} ${messages === 1 ? 'message' : 'messages'}`;
 
 const lineError = (line: Line | undefined, error: unknown): CommandError =>
   new CommandError(`Line ${line?.number}: ${textOf(error)}`);
@@ -55,8 +56,8 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
   };
   try {
     for await (const lines of namesOneMessage ? singleLine(input) : input) {
-      for (let at = 0; at < lines.length; at += BATCH_MESSAGES) {
-        const batch = lines.slice(at, at + BATCH_MESSAGES);
+      for (let offset = 0; offset < lines.length; offset += BATCH_MESSAGES) {
+        const batch = lines.slice(offset, offset + BATCH_MESSAGES);
         // The whole batch is validated first, so that nothing after an invalid line is published.
         const results = await Promise.allSettled(batch.map(toMessage).map(publish));
         count += results.filter(({ status }) => status === 'fulfilled').length;
@@ -65,7 +66,7 @@ async function publishInput(publish: Publish, topic: string, parts: MessageParts
       }
     }
   } catch (error) {
-    throw new CommandError(`${textOf(error)}\nStopped after publishing ${countOf(count)}.`);
+    throw new CommandError(`${textOf(error)}\nStopped after publishing ${formatMessageCount(count)}.`);
   }
   if (count === 0) throw new CommandError('Nothing to publish. Pass DATA, or pipe in one message per line.');
   return count;

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { type protos, v1 } from '@google-cloud/pubsub';
 import { textOf } from '../core/errors.ts';
 import { statusOf } from '../core/faults.ts';
-import { guardedStart } from '../google/client.ts';
+import { guardClientStart } from '../google/client.ts';
 import { NOT_FOUND, openTarget, type TopicRequest } from './pubsub-target.ts';
-import { CommandError, shown } from './usage.ts';
+import { CommandError, escapeForTerminal } from './usage.ts';
 
 /** The shortest expiration period that Pub/Sub accepts. */
 const ONE_DAY = { seconds: 86_400 };
@@ -17,7 +17,7 @@ const MAX_MESSAGES = 100;
 const CALL_TIMEOUT_MS = 10_000;
 
 /** Limits a call, including its retries. */
-const CALL = {
+const CALL_OPTIONS = {
   timeout: CALL_TIMEOUT_MS,
   retry: {
     backoffSettings: {
@@ -32,12 +32,12 @@ const CALL = {
   },
 };
 
-const report = (text: string): void => void process.stderr.write(`${shown(text)}\n`);
+const report = (text: string): void => void process.stderr.write(`${escapeForTerminal(text)}\n`);
 
 export async function runTail(request: TopicRequest & Readonly<{ json: boolean }>): Promise<number> {
   const { client, topic, label, notFound, hasStopped } = await openTarget(request);
   const config = (await client.getClientConfig()) as ConstructorParameters<typeof v1.SubscriberClient>[0];
-  const subscriber = guardedStart(new v1.SubscriberClient(config));
+  const subscriber = guardClientStart(new v1.SubscriberClient(config));
   const subscription = `projects/${client.projectId}/subscriptions/tail-${randomUUID()}`;
   const stop = stopSignal();
   const stopped = once(stop, 'abort');
@@ -48,7 +48,7 @@ export async function runTail(request: TopicRequest & Readonly<{ json: boolean }
     expirationPolicy: { ttl: ONE_DAY },
     messageRetentionDuration: ONE_DAY,
   };
-  await subscriber.createSubscription(settings, CALL).catch((cause: unknown) => {
+  await subscriber.createSubscription(settings, CALL_OPTIONS).catch((cause: unknown) => {
     throw new CommandError(
       statusOf(cause) === NOT_FOUND ? notFound : `Cannot subscribe to ${label}: ${textOf(cause)}`,
       { cause },
@@ -68,7 +68,7 @@ export async function runTail(request: TopicRequest & Readonly<{ json: boolean }
 
 async function deleteSubscription(subscriber: v1.SubscriberClient, subscription: string): Promise<void> {
   try {
-    await subscriber.deleteSubscription({ subscription }, CALL);
+    await subscriber.deleteSubscription({ subscription }, CALL_OPTIONS);
   } catch (error) {
     if (statusOf(error) !== NOT_FOUND)
       report(`warning: Could not delete ${subscription}. It expires after one day.`);
@@ -93,8 +93,13 @@ async function printMessages(
   while (!stop.aborted) {
     const received = await pull(subscriber, subscription);
     if (received.length === 0) continue;
-    const text = received.map(({ message }) => `${shown(formatMessage(message ?? {}, isJson))}\n`).join('');
-    await subscriber.acknowledge({ subscription, ackIds: received.map(({ ackId }) => ackId ?? '') }, CALL);
+    const text = received
+      .map(({ message }) => `${escapeForTerminal(formatMessage(message ?? {}, isJson))}\n`)
+      .join('');
+    await subscriber.acknowledge(
+      { subscription, ackIds: received.map(({ ackId }) => ackId ?? '') },
+      CALL_OPTIONS,
+    );
     // A slow reader holds back the next pull.
     await new Promise((resolve) => process.stdout.write(text, resolve));
   }
@@ -112,7 +117,7 @@ async function pull(
     // A pull on an idle topic may time out. After a lost connection, continue only if the subscription responds.
     if (statusOf(error) === DEADLINE_EXCEEDED) return [];
     if (statusOf(error) !== UNAVAILABLE) throw error;
-    await subscriber.getSubscription({ subscription }, CALL);
+    await subscriber.getSubscription({ subscription }, CALL_OPTIONS);
     return [];
   }
 }

@@ -11,8 +11,8 @@ import { readText } from '../input/index.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
 import { CommandError } from './usage.ts';
 
-const HOST = 'PUBSUB_EMULATOR_HOST';
-const START = 'Start it with "npx pubsub-guarantees dev"';
+const HOST_VARIABLE = 'PUBSUB_EMULATOR_HOST';
+const START_HINT = 'Start it with "npx pubsub-guarantees dev"';
 const CONNECT_TIMEOUT_MS = 3_000;
 /** https://grpc.io/docs/guides/status-codes/ */
 export const NOT_FOUND = 5;
@@ -33,17 +33,18 @@ export type Target = Readonly<{
 
 /** Throws CommandError if there is no project and no running stack. */
 export async function openTarget({ topic, project }: TopicRequest): Promise<Target> {
-  const dev = project === undefined && !optional(process.env, HOST) ? await readDevEnvironment() : undefined;
+  const dev =
+    project === undefined && !optional(process.env, HOST_VARIABLE) ? await readDevEnvironment() : undefined;
   const environment = dev ?? process.env;
-  const emulatorHost = optional(environment, HOST);
+  const emulatorHost = optional(environment, HOST_VARIABLE);
   if (emulatorHost === undefined && project === undefined)
     throw new CommandError(
-      `No local stack is running for this folder. ${START}, or pass --project to use Google Cloud.`,
+      `No local stack is running for this folder. ${START_HINT}, or pass --project to use Google Cloud.`,
     );
   if (emulatorHost !== undefined) {
     if (dev === undefined && !(await isListening(emulatorHost)))
       throw new CommandError(
-        `No local stack is running at ${emulatorHost} (${HOST}). ${START}, or unset the variable.`,
+        `No local stack is running at ${emulatorHost} (${HOST_VARIABLE}). ${START_HINT}, or unset the variable.`,
       );
     // Google's client would otherwise wait for a metadata server, although an emulator needs no credentials.
     process.env['METADATA_SERVER_DETECTION'] ??= 'none';
@@ -69,10 +70,10 @@ export async function readDevEnvironment(): Promise<Environment | undefined> {
   const file = findDevEnv(process.cwd());
   if (file === undefined) return undefined;
   const environment = parseEnv(readText(file));
-  const host = optional(environment, HOST);
+  const host = optional(environment, HOST_VARIABLE);
   if (host === undefined) return undefined;
   if (await isListening(host)) return environment;
-  throw new CommandError(`The local stack at ${host} has stopped and left ${file} behind. ${START}.`);
+  throw new CommandError(`The local stack at ${host} has stopped and left ${file} behind. ${START_HINT}.`);
 }
 
 function findDevEnv(folder: string): string | undefined {
@@ -84,7 +85,7 @@ function findDevEnv(folder: string): string | undefined {
 }
 
 async function isListening(address: string): Promise<boolean> {
-  const { host, port } = hostAndPort(HOST, address);
+  const { host, port } = hostAndPort(HOST_VARIABLE, address);
   const socket = connect({ host: host.replaceAll(/[[\]]/g, ''), port });
   try {
     await once(socket, 'connect', { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) });

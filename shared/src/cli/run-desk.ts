@@ -3,12 +3,12 @@ import { sleep } from '../core/clock.ts';
 import type { Actor } from '../desk/core/action.ts';
 import type { Desk } from '../desk/core/desk.ts';
 import { perform, type Performed } from '../desk/perform.ts';
-import { tryToDrive } from '../desk/actions/plan-engine.ts';
+import { tryToRunPlan } from '../desk/actions/plan-engine.ts';
 import { isActive, progressOf, readPlan } from '../desk/plans/plan.ts';
-import type { Report } from '../desk/actions/plan-report.ts';
+import type { PlanReport } from '../desk/actions/plan-report.ts';
 import type { Block, Cell, Link } from '../desk/core/view.ts';
 import { commandOf, type DeskLine } from './desk-command.ts';
-import { columns, shown } from './usage.ts';
+import { formatColumns, escapeForTerminal } from './usage.ts';
 
 export type Output = Readonly<{
   isTerminal: boolean;
@@ -26,7 +26,7 @@ export async function runDesk(desk: Desk, actor: Actor, line: DeskLine, output: 
 }
 
 const print = (output: Pick<Output, 'write'>, lines: readonly string[]): void =>
-  output.write(`${lines.map(shown).join('\n')}\n`);
+  output.write(`${lines.map(escapeForTerminal).join('\n')}\n`);
 
 export const printView = (output: Pick<Output, 'write'>, view: readonly Block[]): void =>
   print(output, linesOf(view));
@@ -40,32 +40,40 @@ async function performLine(
   const performed = await perform(desk, actor, action.name, input);
   if (applyFor === undefined && action.name !== 'plans apply' && action.name !== 'plans resume')
     return performed;
-  const { id } = performed.result as Report;
+  const { id } = performed.result as PlanReport;
   if (applyFor !== undefined) await perform(desk, actor, 'plans apply', { id, reason: applyFor });
-  const isWhole = await follow(desk, id, output);
-  return { ...(await perform(desk, actor, 'plans show', { id, pageSize: 20 })), exitCode: isWhole ? 0 : 1 };
+  const hasSucceeded = await followPlan(desk, id, output);
+  return {
+    ...(await perform(desk, actor, 'plans show', { id, pageSize: 20 })),
+    exitCode: hasSucceeded ? 0 : 1,
+  };
 }
 
-const DRIVE_MS = 10_000;
+const PLAN_RUN_SLICE_MS = 10_000;
 
 /**
  * Runs the plan unless another process is running it, so the command needs no deployed Desk. Returns true if the plan
  * finishes without a failure. If the command is interrupted, the sweep continues the plan.
  */
-async function follow(desk: Desk, id: string, { progress }: Output): Promise<boolean> {
+async function followPlan(desk: Desk, id: string, { progress }: Output): Promise<boolean> {
   const { clock, records } = desk;
   const { signal } = new AbortController();
-  for (let told = ''; ; ) {
+  for (let lastLine = ''; ; ) {
     const { value: plan } = await readPlan(records, id);
     if (!isActive(plan)) return plan.state === 'done' && plan.counts.failed === 0;
-    if (told === '')
+    if (lastLine === '')
       progress(
         `Ctrl-C leaves the plan running. To stop it: ${commandOf({ action: 'plans stop', input: { id } })}`,
       );
-    const line = shown(`plan ${id}: ${progressOf(plan)}${plan.note === undefined ? '' : `; ${plan.note}`}`);
-    if (line !== told) progress((told = line));
-    const driven = await tryToDrive(desk, plan, { deadline: clock.monotonic() + DRIVE_MS, signal });
-    if (driven === undefined || driven.lease !== undefined) await sleep(clock, 1_000);
+    const line = escapeForTerminal(
+      `plan ${id}: ${progressOf(plan)}${plan.note === undefined ? '' : `; ${plan.note}`}`,
+    );
+    if (line !== lastLine) progress((lastLine = line));
+    const updatedPlan = await tryToRunPlan(desk, plan, {
+      deadline: clock.monotonic() + PLAN_RUN_SLICE_MS,
+      signal,
+    });
+    if (updatedPlan === undefined || updatedPlan.lease !== undefined) await sleep(clock, 1_000);
   }
 }
 
@@ -77,12 +85,17 @@ function blockLines(block: Block): readonly string[] {
     case 'text':
       return [cellText(block.text)];
     case 'facts': {
-      const known = block.facts.filter(([, value]) => value !== undefined);
-      return [block.title, ...columns(known.map(([name, value]) => [`  ${shown(name)}`, cellText(value)]))];
+      const definedFacts = block.facts.filter(([, value]) => value !== undefined);
+      return [
+        block.title,
+        ...formatColumns(
+          definedFacts.map(([name, value]) => [`  ${escapeForTerminal(name)}`, cellText(value)]),
+        ),
+      ];
     }
     case 'table':
       if (block.rows.length === 0) return [block.empty];
-      return columns([
+      return formatColumns([
         block.columns.map((name) => name.toUpperCase()),
         ...block.rows.map((row) => row.map(cellText)),
       ]);
@@ -90,7 +103,7 @@ function blockLines(block: Block): readonly string[] {
       return [
         block.title,
         ...block.notes.map((note) => `  ${cellText(note)}`),
-        ...columns(block.charts.map(({ title, summary }) => [`  ${title}`, summary])),
+        ...formatColumns(block.charts.map(({ title, summary }) => [`  ${title}`, summary])),
       ];
     case 'data':
       return [block.title, ...block.text.split('\n').map((text) => `  | ${text}`)];
@@ -102,9 +115,11 @@ function blockLines(block: Block): readonly string[] {
 }
 
 const commandLines = (calls: readonly Link[]): readonly string[] =>
-  columns(calls.map((call) => [`${shown(call.text).replace(/\.$/, '')}:`, commandOf(call)]));
+  formatColumns(
+    calls.map((call) => [`${escapeForTerminal(call.text).replace(/\.$/, '')}:`, commandOf(call)]),
+  );
 
 function cellText(cell: Cell): string {
   if (cell instanceof Date) return cell.toISOString();
-  return shown(typeof cell === 'object' ? cell.text : String(cell ?? ''));
+  return escapeForTerminal(typeof cell === 'object' ? cell.text : String(cell ?? ''));
 }

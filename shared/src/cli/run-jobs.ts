@@ -11,7 +11,7 @@ import {
 import type { DeadJob } from '../jobs/job-store.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import { OUTBOX_NOTICE } from '../outbox/postgres/tables.ts';
-import { columns, type Printed, shown } from './usage.ts';
+import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 /** The features that have their own tables in Postgres. */
 export type AlsoMigrated = 'outbox' | 'inbox' | 'sagas';
@@ -34,14 +34,17 @@ export type JobsPorts = Readonly<{
   migrate(grants: Grants, also: readonly AlsoMigrated[]): Promise<void>;
 }>;
 
-type OneShot = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;
+type OneShotCommand = Exclude<JobsCommand, Readonly<{ kind: 'work' }>>;
 
 /** Rejects with `JOB_UNKNOWN` if `show` names a job that does not exist. */
-export async function runJobs({ queue, views, migrate }: JobsPorts, command: OneShot): Promise<Printed> {
+export async function runJobs(
+  { queue, views, migrate }: JobsPorts,
+  command: OneShotCommand,
+): Promise<CommandOutput> {
   switch (command.kind) {
     case 'list': {
       const list = await views.list(command.query);
-      return { object: list, lines: [...table(list.jobs), ...more(list.nextPageToken)] };
+      return { object: list, lines: [...table(list.jobs), ...nextPageLines(list.nextPageToken)] };
     }
     case 'show': {
       const job = await views.show(command.id);
@@ -55,7 +58,7 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
     case 'cancel': {
       const { id } = command;
       const answer = await queue.cancel(id);
-      return { object: { id, answer }, lines: [`${answer}: ${MEANS[answer]}`] };
+      return { object: { id, answer }, lines: [`${answer}: ${CANCEL_RESULT_TEXTS[answer]}`] };
     }
     case 'dead': {
       const { role, pageSize: limit, page: after } = command;
@@ -73,16 +76,19 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
       }));
       return {
         object: { jobs, ...(page.next !== undefined && { nextPageToken: page.next }) },
-        lines: [...deadTable(page.items), ...more(page.next)],
+        lines: [...deadTable(page.items), ...nextPageLines(page.next)],
       };
     }
     case 'relaunch':
     case 'discard': {
       const { kind, ids } = command;
       const count = await queue[kind](ids);
-      const done = kind === 'relaunch' ? 'relaunched' : 'discarded';
-      const others = count === ids.length ? '' : '; the other jobs are not dead or do not exist';
-      return { object: { ids, [done]: count }, lines: [`${done} ${count} of ${ids.length}${others}`] };
+      const pastTense = kind === 'relaunch' ? 'relaunched' : 'discarded';
+      const remainderNote = count === ids.length ? '' : '; the other jobs are not dead or do not exist';
+      return {
+        object: { ids, [pastTense]: count },
+        lines: [`${pastTense} ${count} of ${ids.length}${remainderNote}`],
+      };
     }
     case 'health': {
       const health = await queue.health(command.accepted);
@@ -102,16 +108,16 @@ export async function runJobs({ queue, views, migrate }: JobsPorts, command: One
   }
 }
 
-const MEANS = {
+const CANCEL_RESULT_TEXTS = {
   cancelled: 'the job was not running and will not run',
   requested: 'the job is running, so its handler will be asked to stop. Use "jobs show" to see the result.',
   tooLate: 'the job has already finished or does not exist',
 } as const;
 
-const more = (token: string | undefined): readonly string[] =>
+const nextPageLines = (token: string | undefined): readonly string[] =>
   token === undefined ? [] : [`more: --page ${token}`];
 
-const runsOf = (attempts: number, maxAttempts: number | undefined): string =>
+const formatAttempts = (attempts: number, maxAttempts: number | undefined): string =>
   maxAttempts === undefined ? String(attempts) : `${attempts}/${maxAttempts}`;
 
 function table(jobs: readonly JobView[]): readonly string[] {
@@ -122,11 +128,11 @@ function table(jobs: readonly JobView[]): readonly string[] {
     kind,
     state,
     String(priority),
-    runsOf(attempts, maxAttempts),
+    formatAttempts(attempts, maxAttempts),
     runAt.toISOString(),
-    error === undefined ? '' : shown(`${error.code}: ${error.text}`),
+    error === undefined ? '' : escapeForTerminal(`${error.code}: ${error.text}`),
   ]);
-  return columns([['ID', 'ROLE', 'KIND', 'STATE', 'PRIORITY', 'RUNS', 'RUN AT', ''], ...rows]);
+  return formatColumns([['ID', 'ROLE', 'KIND', 'STATE', 'PRIORITY', 'RUNS', 'RUN AT', ''], ...rows]);
 }
 
 function deadTable(jobs: readonly DeadJob[]): readonly string[] {
@@ -135,11 +141,11 @@ function deadTable(jobs: readonly DeadJob[]): readonly string[] {
     id,
     role,
     kind,
-    runsOf(attempt, maxAttempts),
+    formatAttempts(attempt, maxAttempts),
     new Date(diedMs).toISOString(),
-    shown(`${reason.code}: ${reason.text}`),
+    escapeForTerminal(`${reason.code}: ${reason.text}`),
   ]);
-  return columns([['ID', 'ROLE', 'KIND', 'RUNS', 'DIED', ''], ...rows]);
+  return formatColumns([['ID', 'ROLE', 'KIND', 'RUNS', 'DIED', ''], ...rows]);
 }
 
 function detailLines(job: JobDetails): readonly string[] {
@@ -150,22 +156,22 @@ function detailLines(job: JobDetails): readonly string[] {
     ['kind', job.kind],
     ['state', cancelAsked ? `${job.state}, to be cancelled` : job.state],
     ['priority', priority === undefined ? undefined : String(priority)],
-    ['runs', runsOf(job.attempts, job.maxAttempts)],
+    ['runs', formatAttempts(job.attempts, job.maxAttempts)],
     ['crashes', crashes === 0 ? undefined : String(crashes)],
     ['created', job.createdAt.toISOString()],
     ['run at', runAt?.toISOString()],
-    ['lease', lease && `${shown(lease.owner)} until ${lease.until.toISOString()}`],
-    ['payload', payload === undefined ? undefined : shown(JSON.stringify(payload))],
-    ['error', error && shown(`${error.code}: ${error.text}`)],
+    ['lease', lease && `${escapeForTerminal(lease.owner)} until ${lease.until.toISOString()}`],
+    ['payload', payload === undefined ? undefined : escapeForTerminal(JSON.stringify(payload))],
+    ['error', error && escapeForTerminal(`${error.code}: ${error.text}`)],
   ];
-  const ends = job.ends.map(({ outcome, finishedAt, pickedUpMs, ranMs }) => [
+  const runRows = job.ends.map(({ outcome, finishedAt, pickedUpMs, ranMs }) => [
     finishedAt.toISOString(),
     outcome,
     pickedUpMs === undefined ? '' : `started after ${pickedUpMs} ms, ran ${ranMs ?? 0} ms`,
   ]);
   return [
     ...fields.flatMap(([name, value]) => (value === undefined ? [] : [`${name.padEnd(10)}${value}`])),
-    ...(ends.length === 0 ? [] : ['', ...columns(ends)]),
+    ...(runRows.length === 0 ? [] : ['', ...formatColumns(runRows)]),
   ];
 }
 
@@ -186,12 +192,14 @@ function healthLines({ problems, vitals }: Health): readonly string[] {
       'snapshot',
       snapshot === undefined
         ? 'none'
-        : `${Math.round(snapshot.ageMs / 1_000)} s old: ${shown(snapshot.holder)}`,
+        : `${Math.round(snapshot.ageMs / 1_000)} s old: ${escapeForTerminal(snapshot.holder)}`,
     ],
-    ...unseen.map((one) => ['unseen', one] as const),
+    ...unseen.map((name) => ['unseen', name] as const),
   ];
   return [
-    ...(problems.length === 0 ? ['ok'] : problems.map(({ code, text }) => `${code}: ${shown(text)}`)),
+    ...(problems.length === 0
+      ? ['ok']
+      : problems.map(({ code, text }) => `${code}: ${escapeForTerminal(text)}`)),
     ...rows.map(([name, value]) => `${name.padEnd(10)}${value}`),
   ];
 }

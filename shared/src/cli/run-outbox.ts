@@ -3,7 +3,7 @@ import { PermanentError } from '../core/errors.ts';
 import { resume, skip } from '../outbox/operations.ts';
 import type { RelayStore, OutboxFailures, RetryingRow, RetryingStream } from '../outbox/outbox-store.ts';
 import type { StreamRef } from '../outbox/rows.ts';
-import { columns, type Printed, shown } from './usage.ts';
+import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 export type OutboxCommand =
   | Readonly<{ kind: 'list'; limit: number }>
@@ -11,7 +11,7 @@ export type OutboxCommand =
   | Readonly<{ kind: 'skip'; key: string; epoch?: string; number: number }>
   | Readonly<{ kind: 'reopen'; row: string }>;
 
-export async function runOutbox(store: RelayStore, command: OutboxCommand): Promise<Printed> {
+export async function runOutbox(store: RelayStore, command: OutboxCommand): Promise<CommandOutput> {
   switch (command.kind) {
     case 'list': {
       const failures = await store.listFailures(command.limit);
@@ -70,45 +70,52 @@ async function streamOf(
   if (ref !== undefined) return ref;
   throw new PermanentError(
     'STREAM_UNKNOWN',
-    `The key ${shown(key)} has no counter. Check the key, or select its stream with --epoch.`,
+    `The key ${escapeForTerminal(key)} has no counter. Check the key, or select its stream with --epoch.`,
   );
 }
 
 function retryingLines(streams: readonly RetryingStream[]): readonly string[] {
   if (streams.length === 0) return [];
   const cells = streams.map(({ key, number, attempts, epoch, topic }) => [
-    shown(key),
+    escapeForTerminal(key),
     String(number),
     String(attempts),
-    shown(epoch),
-    shown(topic),
+    escapeForTerminal(epoch),
+    escapeForTerminal(topic),
   ]);
   return [
     `These streams are being retried. Fix the error in the relay's log, or run "outbox skip KEY NUMBER".`,
-    ...columns([['KEY', 'NUMBER', 'ATTEMPTS', 'EPOCH', 'TOPIC'], ...cells]),
+    ...formatColumns([['KEY', 'NUMBER', 'ATTEMPTS', 'EPOCH', 'TOPIC'], ...cells]),
   ];
 }
 
 function retryingRowLines(rows: readonly RetryingRow[]): readonly string[] {
   if (rows.length === 0) return [];
-  const cells = rows.map(({ id, attempts, topic }) => [shown(id), String(attempts), shown(topic)]);
+  const cells = rows.map(({ id, attempts, topic }) => [
+    escapeForTerminal(id),
+    String(attempts),
+    escapeForTerminal(topic),
+  ]);
   return [
     `These unordered rows are being retried. Fix the error in the relay's log.`,
-    ...columns([['ROW', 'ATTEMPTS', 'TOPIC'], ...cells]),
+    ...formatColumns([['ROW', 'ATTEMPTS', 'TOPIC'], ...cells]),
   ];
 }
 
 function failureLines({ streams, rows }: OutboxFailures): readonly string[] {
-  const ofStreams = streams.map(({ ref, sent, blocked }) => [
-    shown(ref.key),
+  const streamCells = streams.map(({ ref, sent, blocked }) => [
+    escapeForTerminal(ref.key),
     String(blocked.number),
     String(sent),
-    shown(ref.epoch),
-    `${shown(blocked.code)}: ${shown(blocked.text)}`,
+    escapeForTerminal(ref.epoch),
+    `${escapeForTerminal(blocked.code)}: ${escapeForTerminal(blocked.text)}`,
   ]);
-  const ofRows = rows.map(({ id, code, text }) => [id, `${shown(code)}: ${shown(text)}`]);
+  const rowCells = rows.map(({ id, code, text }) => [
+    id,
+    `${escapeForTerminal(code)}: ${escapeForTerminal(text)}`,
+  ]);
   return [
-    ...(streams.length === 0 ? [] : columns([['KEY', 'NUMBER', 'SENT', 'EPOCH', ''], ...ofStreams])),
-    ...(rows.length === 0 ? [] : columns([['ROW', ''], ...ofRows])),
+    ...(streams.length === 0 ? [] : formatColumns([['KEY', 'NUMBER', 'SENT', 'EPOCH', ''], ...streamCells])),
+    ...(rows.length === 0 ? [] : formatColumns([['ROW', ''], ...rowCells])),
   ];
 }

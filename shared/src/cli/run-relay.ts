@@ -44,7 +44,7 @@ export async function runRelay(request: RelayRequest): Promise<number> {
   const connection = request.directUrl ?? database.url;
   const tail = request.tail ? postgresTail({ schema, ...defined({ connection }) }) : undefined;
   const publisher = pubsubPublisher(pubsubClient({ projectId, emulatorHost }), { log });
-  const messages = relay(store, publisher, { log, ...defined({ interval, tail }) });
+  const outboxRelay = relay(store, publisher, { log, ...defined({ interval, tail }) });
   const checkStore = (): Promise<unknown> => store.countBlocked();
   // A wrong URL or a missing migration fails the start. Later failures are logged and retried.
   await checkStore().catch((cause: unknown) => {
@@ -52,14 +52,15 @@ export async function runRelay(request: RelayRequest): Promise<number> {
     const hint = `If the role lacks rights, run "outbox migrate --schema ${schema} --grant ROLE" as the owner`;
     throw new ConfigError('STORE_DENIED', `${textOf(cause)}. ${hint}`, { cause });
   });
-  const listening = port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
+  const listeningPort =
+    port === undefined ? undefined : await serveProbes({ port, host, metrics }, checkStore);
 
   const [stop, force] = [new AbortController(), new AbortController()];
   const stopping = new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
   const onSignal = (): void => (stop.signal.aborted ? force : stop).abort();
   process.on('SIGTERM', onSignal).on('SIGINT', oncePerInterrupt(onSignal));
-  log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listening });
-  const finished = messages.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
+  log.info('The relay has started.', { event: 'outbox_relay_started', schema, port: listeningPort });
+  const finished = outboxRelay.run(stop.signal).then(() => Promise.all([publisher.close(), close()]));
   await Promise.race([stopping, finished]);
   const isClean = (await inTime(systemClock(), STOP_TIMEOUT_MS, force.signal, finished)) !== undefined;
   if (isClean) log.info('The relay has stopped.');

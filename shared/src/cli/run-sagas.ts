@@ -3,7 +3,7 @@ import { PermanentError } from '../core/errors.ts';
 import type { SettledOutcome } from '../sagas/operations.ts';
 import type { CallAnswer, SagaListOptions, Sagas } from '../sagas/sagas.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../sagas/view.ts';
-import { columns, type Printed, shown } from './usage.ts';
+import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 type Call = Readonly<{ saga: string; id: string; call?: string }>;
 
@@ -15,32 +15,32 @@ export type SagasCommand =
       Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: unknown }>);
 
 /** Rejects with `SAGA_INSTANCE_UNKNOWN` if the instance does not exist. */
-export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<Printed> {
+export async function runSagas(sagas: Sagas, command: SagasCommand): Promise<CommandOutput> {
   switch (command.kind) {
     case 'list': {
       const list = await sagas.list(command.options);
-      const more = list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`];
-      return { object: list, lines: [...table(list.sagas), ...more] };
+      const nextPageLines = list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`];
+      return { object: list, lines: [...table(list.sagas), ...nextPageLines] };
     }
     case 'inspect': {
       const { saga, id } = command;
       const view = await sagas.inspect(saga, id);
-      if (view === undefined) throw unknown(saga, id);
+      if (view === undefined) throw unknownInstanceError(saga, id);
       return { object: view, lines: detailLines(view) };
     }
     case 'cancel':
     case 'retry': {
       const { kind, saga, id, call } = command;
-      return answered(saga, id, await sagas[kind](saga, id, call === undefined ? {} : { call }));
+      return formatCallResult(saga, id, await sagas[kind](saga, id, call === undefined ? {} : { call }));
     }
     case 'settle': {
       const { kind: _kind, saga, id, step, ...options } = command;
-      return answered(saga, id, await sagas.settle(saga, id, step, options));
+      return formatCallResult(saga, id, await sagas.settle(saga, id, step, options));
     }
   }
 }
 
-const MEANS: Readonly<Record<CallAnswer['answer'], string>> = {
+const CALL_RESULT_TEXTS: Readonly<Record<CallAnswer['answer'], string>> = {
   cancelling: 'the completed steps will be undone',
   asked: 'the pivot step is in progress, and its outcome decides. Use "sagas inspect" to see the result.',
   tooLate: 'the saga can no longer be cancelled and will complete',
@@ -53,54 +53,59 @@ const MEANS: Readonly<Record<CallAnswer['answer'], string>> = {
   unknown: 'nothing changed, because the instance does not exist',
 };
 
-function answered(saga: string, id: string, { answer, call }: CallAnswer): Printed {
-  if (answer === 'unknown') throw unknown(saga, id);
-  return { object: { saga, id, answer, call }, lines: [`${answer}: ${MEANS[answer]} (--call ${call})`] };
+function formatCallResult(saga: string, id: string, { answer, call }: CallAnswer): CommandOutput {
+  if (answer === 'unknown') throw unknownInstanceError(saga, id);
+  return {
+    object: { saga, id, answer, call },
+    lines: [`${answer}: ${CALL_RESULT_TEXTS[answer]} (--call ${call})`],
+  };
 }
 
-const unknown = (saga: string, id: string): PermanentError =>
+const unknownInstanceError = (saga: string, id: string): PermanentError =>
   new PermanentError(
     'SAGA_INSTANCE_UNKNOWN',
-    `This consumer has no instance ${shown(id)} of ${shown(saga)}. Use an instance from "sagas list".`,
+    `This consumer has no instance ${escapeForTerminal(id)} of ${escapeForTerminal(saga)}. Use an instance from "sagas list".`,
   );
 
 function table(sagas: readonly SagaView[]): readonly string[] {
   if (sagas.length === 0) return ['no sagas'];
   const rows = sagas.map((view) => [
-    shown(view.saga),
-    shown(view.id),
+    escapeForTerminal(view.saga),
+    escapeForTerminal(view.id),
     String(view.version),
     view.isParked ? `${view.state}, parked` : view.state,
     view.startedAt.toISOString(),
-    shown(view.problems[0] ?? view.reason ?? (view.isLate ? 'late' : '')),
+    escapeForTerminal(view.problems[0] ?? view.reason ?? (view.isLate ? 'late' : '')),
   ]);
-  return columns([['SAGA', 'ID', 'VERSION', 'STATE', 'STARTED', ''], ...rows]);
+  return formatColumns([['SAGA', 'ID', 'VERSION', 'STATE', 'STARTED', ''], ...rows]);
 }
 
 function detailLines(view: SagaView): readonly string[] {
   const { deadlineAt, wakeAt, reason, problems, history } = view;
   const fields: readonly (readonly [string, string | undefined])[] = [
-    ['saga', `${shown(view.saga)}, version ${view.version}`],
-    ['id', shown(view.id)],
+    ['saga', `${escapeForTerminal(view.saga)}, version ${view.version}`],
+    ['id', escapeForTerminal(view.id)],
     ['state', view.isLate ? `${view.state}, late` : view.state],
-    ['reason', reason && shown(reason)],
-    ['parked', view.isParked ? problems.map(shown).join('; ') : undefined],
+    ['reason', reason && escapeForTerminal(reason)],
+    ['parked', view.isParked ? problems.map(escapeForTerminal).join('; ') : undefined],
     ['started', view.startedAt.toISOString()],
     ['changed', view.changedAt.toISOString()],
     ['deadline', deadlineAt?.toISOString()],
     ['due', wakeAt?.toISOString()],
-    ['data', shown(JSON.stringify(view.data) ?? '')],
+    ['data', escapeForTerminal(JSON.stringify(view.data) ?? '')],
   ];
   return [
     ...fields.flatMap(([name, value]) => (value === undefined ? [] : [`${name.padEnd(10)}${value}`])),
     '',
-    ...columns([
+    ...formatColumns([
       ['STEP', 'KIND', 'STATUS', 'ATTEMPT', 'SENT', ''],
       ...view.steps.map((step) => stepRow(step, step.problem ?? stepNote(view, step) ?? '')),
     ]),
     '',
     ...history.map(({ atMs, event, answer }) =>
-      [new Date(atMs).toISOString(), shown(event), answer].filter((text) => text !== undefined).join('  '),
+      [new Date(atMs).toISOString(), escapeForTerminal(event), answer]
+        .filter((text) => text !== undefined)
+        .join('  '),
     ),
   ];
 }
@@ -111,5 +116,5 @@ const stepRow = ({ name, kind, status, attempt, sentAt }: SagaStepView, note: st
   status,
   String(attempt),
   sentAt?.toISOString() ?? '',
-  shown(note),
+  escapeForTerminal(note),
 ];

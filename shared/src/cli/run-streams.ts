@@ -3,7 +3,7 @@ import { codeOf, PermanentError, textOf } from '../core/errors.ts';
 import type { StreamDetails, StreamOperations, StreamView } from '../order/admin.ts';
 import type { ListedState } from '../order/stream-store.ts';
 import { findSource, oldState } from './orders-command.ts';
-import { columns, type Printed, shown } from './usage.ts';
+import { formatColumns, type CommandOutput, escapeForTerminal } from './usage.ts';
 
 export type StreamsCommand =
   | Readonly<{ kind: 'list'; state: ListedState; pageSize: number; page?: string }>
@@ -15,11 +15,11 @@ type Owner = Readonly<{ consumer: string; source: string; scope?: 'source' | 'co
 
 export async function runStreams(
   streams: StreamOperations,
-  { consumer, source: given, scope, isOrders }: Owner,
+  { consumer, source: requestedSource, scope, isOrders }: Owner,
   command: StreamsCommand,
-): Promise<Printed> {
-  const needsSource = isOrders && scope === 'source' && given === '' && command.kind !== 'list';
-  const source = needsSource ? await findSource(streams, consumer, command.key) : given;
+): Promise<CommandOutput> {
+  const needsSource = isOrders && scope === 'source' && requestedSource === '' && command.kind !== 'list';
+  const source = needsSource ? await findSource(streams, consumer, command.key) : requestedSource;
   const asJson = (stream: StreamView): object => (isOrders ? { ...stream, state: oldState(stream) } : stream);
   switch (command.kind) {
     case 'list': {
@@ -36,7 +36,7 @@ export async function runStreams(
         object: { ...list, streams: list.streams.map(asJson), unreadable },
         lines: [
           ...table(list.streams, isOrders),
-          ...unreadable.map(({ key, error }) => `${shown(key)}  unreadable: ${error}`),
+          ...unreadable.map(({ key, error }) => `${escapeForTerminal(key)}  unreadable: ${error}`),
           ...(list.nextPageToken === undefined ? [] : [`more: --page ${list.nextPageToken}`]),
         ],
       };
@@ -46,7 +46,7 @@ export async function runStreams(
       if (stream === undefined) {
         throw new PermanentError(
           'STREAM_UNKNOWN',
-          `This consumer has received no message with the key ${shown(command.key)}${source === '' ? '' : ` through ${shown(source)}`}. Run "streams list" to see the keys and their sources.`,
+          `This consumer has received no message with the key ${escapeForTerminal(command.key)}${source === '' ? '' : ` through ${escapeForTerminal(source)}`}. Run "streams list" to see the keys and their sources.`,
         );
       }
       return {
@@ -76,24 +76,24 @@ function table(streams: readonly StreamView[], isOrders = false): readonly strin
   if (streams.length === 0) return ['no streams'];
   if (isOrders) {
     const rows = streams.map((stream) => [
-      shown(stream.key),
+      escapeForTerminal(stream.key),
       oldState(stream),
       String(stream.last),
       String(stream.attempts),
       noteOf(stream),
     ]);
-    return columns([['KEY', 'STATE', 'LAST', 'ATTEMPTS', ''], ...rows]);
+    return formatColumns([['KEY', 'STATE', 'LAST', 'ATTEMPTS', ''], ...rows]);
   }
   const rows = streams.map((stream) => [
-    shown(stream.key),
-    shown(stream.source),
+    escapeForTerminal(stream.key),
+    escapeForTerminal(stream.source),
     stream.status,
     String(stream.last),
     String(stream.held),
     String(stream.attempts),
     noteOf(stream),
   ]);
-  return columns([['KEY', 'SOURCE', 'STATE', 'LAST', 'HELD', 'ATTEMPTS', ''], ...rows]);
+  return formatColumns([['KEY', 'SOURCE', 'STATE', 'LAST', 'HELD', 'ATTEMPTS', ''], ...rows]);
 }
 
 function noteOf({ poison, waitingSince, next }: StreamView): string {
@@ -104,8 +104,8 @@ function noteOf({ poison, waitingSince, next }: StreamView): string {
 function detailLines(stream: StreamDetails, state: string): readonly string[] {
   const { poison, gap, waitingSince, nextTryAt, leasedUntil, leaseOwner, skipped } = stream;
   const fields: readonly (readonly [string, string | undefined])[] = [
-    ['key', shown(stream.key)],
-    ['source', stream.source === '' ? undefined : shown(stream.source)],
+    ['key', escapeForTerminal(stream.key)],
+    ['source', stream.source === '' ? undefined : escapeForTerminal(stream.source)],
     ['state', state],
     ['last', String(stream.last)],
     ['next', String(stream.next)],
@@ -120,7 +120,8 @@ function detailLines(stream: StreamDetails, state: string): readonly string[] {
     ['waiting since', waitingSince?.toISOString()],
     [
       'poison',
-      poison && `${poison.number}: ${poison.code}: ${shown(poison.text)} (${poison.at.toISOString()})`,
+      poison &&
+        `${poison.number}: ${poison.code}: ${escapeForTerminal(poison.text)} (${poison.at.toISOString()})`,
     ],
     ['attempts', String(stream.attempts)],
     ['uncounted', stream.uncountedFailures?.toString()],

@@ -34,8 +34,11 @@ const command = commandGroup({
   run: async (line) => (await import('./firestore-sagas.ts')).runInFirestore(line),
 });
 
-const INSTANCE = { saga: required(p.string('the saga name')), id: required(p.string('the instance ID')) };
-const CALL = {
+const INSTANCE_PARAMETERS = {
+  saga: required(p.string('the saga name')),
+  id: required(p.string('the instance ID')),
+};
+const CALL_PARAMETERS = {
   topic: required(topic),
   call: p.string('repeat the call with this name; it is applied once and returns the same result'),
   wait,
@@ -81,7 +84,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
     name: 'sagas inspect',
     summary: 'Show the steps, problems and history of an instance.',
     example: 'trip trip-42 --consumer trips',
-    parameters: INSTANCE,
+    parameters: INSTANCE_PARAMETERS,
     operands: ['saga', 'id'],
     read: ({ saga, id }) => ({ kind: 'inspect', saga, id }),
   }),
@@ -95,7 +98,7 @@ export const SAGAS_COMMANDS: readonly Command[] = [
       name: `sagas ${kind}`,
       summary,
       example: 'trip trip-42 --consumer trips --topic trips',
-      parameters: { ...INSTANCE, ...CALL },
+      parameters: { ...INSTANCE_PARAMETERS, ...CALL_PARAMETERS },
       operands: ['saga', 'id'],
       read: ({ saga, id, call }) => ({ kind, saga, id, ...p.defined({ call }) }),
     }),
@@ -105,12 +108,12 @@ export const SAGAS_COMMANDS: readonly Command[] = [
     summary: 'Set the outcome of a step in a parked instance.',
     example: 'trip trip-42 hotel done --reason "booked by phone" --consumer trips --topic trips',
     parameters: {
-      ...INSTANCE,
+      ...INSTANCE_PARAMETERS,
       step: required(p.string('the step name')),
       outcome: required(choice('the outcome', ['done', 'refused', 'undone'])),
       reason: required(p.string('why you settle the step')),
       reply: p.custom("the step's reply, if the outcome is done", parseReply, 'JSON'),
-      ...CALL,
+      ...CALL_PARAMETERS,
     },
     operands: ['saga', 'id', 'step', 'outcome'],
     read({ saga, id, step, outcome, reason, reply, call }) {

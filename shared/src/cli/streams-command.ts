@@ -97,8 +97,8 @@ function declareCommands(group: 'streams' | 'orders'): readonly Command[] {
 
 export const STREAMS_COMMANDS: readonly Command[] = [
   ...declareCommands('streams'),
-  ...declareCommands('orders').map((old) => ({
-    ...old,
+  ...declareCommands('orders').map((deprecatedCommand) => ({
+    ...deprecatedCommand,
     deprecation: '`orders` is deprecated; use `streams`',
   })),
 ];

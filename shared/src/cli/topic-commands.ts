@@ -28,11 +28,11 @@ function parseDelay(text: string, label: string): Duration | number | undefined 
 function parseAttributes(pairs: readonly string[]): Attributes {
   const attributes = new Map<string, string>();
   for (const pair of pairs) {
-    const at = pair.indexOf('=');
-    if (at < 1) p.reject('--attribute', pair, 'KEY=VALUE');
-    const key = pair.slice(0, at);
+    const separatorIndex = pair.indexOf('=');
+    if (separatorIndex < 1) p.reject('--attribute', pair, 'KEY=VALUE');
+    const key = pair.slice(0, separatorIndex);
     if (attributes.has(key)) throw new Error(`The attribute "${key}" is given twice.`);
-    attributes.set(key, pair.slice(at + 1));
+    attributes.set(key, pair.slice(separatorIndex + 1));
   }
   return Object.fromEntries(attributes);
 }

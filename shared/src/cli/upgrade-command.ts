@@ -78,16 +78,16 @@ function parsePairs(
 ): ReadonlyMap<string, string> {
   const sources = new Map<string, string>();
   for (const pair of pairs) {
-    const at = pair.indexOf('=');
-    if (at < 1)
+    const separatorIndex = pair.indexOf('=');
+    if (separatorIndex < 1)
       throw new Error(`Expected CONSUMER=SUBSCRIPTION or CONSUMER=, but got ${JSON.stringify(pair)}.`);
-    const consumer = pair.slice(0, at);
+    const consumer = pair.slice(0, separatorIndex);
     if (sources.has(consumer)) {
       throw new Error(
         `Consumer "${consumer}" is given twice. If its streams span several subscriptions, pass ${consumer}= once.`,
       );
     }
-    sources.set(consumer, toSource(pair.slice(at + 1)));
+    sources.set(consumer, toSource(pair.slice(separatorIndex + 1)));
   }
   return sources;
 }

@@ -15,10 +15,10 @@ export class CommandLineError extends Error {
 }
 
 /** Escapes terminal control characters, because keys and error messages can come from any publisher. */
-export const shown = escapeControls;
+export const escapeForTerminal = escapeControls;
 
 /** Columns as wide as their widest cell. */
-export function columns(rows: readonly (readonly string[])[]): readonly string[] {
+export function formatColumns(rows: readonly (readonly string[])[]): readonly string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows.map((row) =>
     row
@@ -29,7 +29,7 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
 }
 
 /** A command's result: `object` for `--json`, and `lines` otherwise. `hasOpenClient` forces the process to exit. */
-export type Printed = Readonly<{
+export type CommandOutput = Readonly<{
   object: object;
   lines: readonly string[];
   exitCode?: number;
@@ -37,5 +37,5 @@ export type Printed = Readonly<{
 }>;
 
 /** Escapes all of it, so that no command can forget a field. JSON keeps its value. */
-export const outputOf = ({ object, lines }: Printed, isJson: boolean): string =>
-  (isJson ? [JSON.stringify(object)] : lines).map(shown).join('\n');
+export const outputOf = ({ object, lines }: CommandOutput, isJson: boolean): string =>
+  (isJson ? [JSON.stringify(object)] : lines).map(escapeForTerminal).join('\n');

@@ -6,8 +6,8 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { oncePerInterrupt } from '../async/drain-on-sigterm.ts';
-import { refusedAs, textOf } from '../core/errors.ts';
-import type { JobOutboxOf, JobStore } from '../jobs/job-store.ts';
+import { describedOptionError, textOf } from '../core/errors.ts';
+import type { JobOutboxWriter, JobStore } from '../jobs/job-store.ts';
 import { mongodbJobs } from '../jobs/mongodb/index.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
@@ -17,7 +17,7 @@ import { type Database, isMongodb } from './database-options.ts';
 import { openMongodb } from './mongodb-jobs.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { JobsCommand } from './run-jobs.ts';
-import type { Printed } from './usage.ts';
+import type { CommandOutput } from './usage.ts';
 
 /** The module's exports: the arguments of `worker`, and an outbox if the handlers publish. */
 type WorkModule = Readonly<{
@@ -25,39 +25,39 @@ type WorkModule = Readonly<{
   roles?: Roles | ((database: unknown) => Roles | Promise<Roles>);
   options?: WorkerOptions;
   /** Receives the Postgres pool or the MongoDB database. */
-  outbox?: (database: unknown) => JobOutboxOf<unknown>;
+  outbox?: (database: unknown) => JobOutboxWriter<unknown>;
 }>;
 
 type Work = Extract<JobsCommand, Readonly<{ kind: 'work' }>>;
 
-const ACCEPTED = 'a file that exports "roles" in the format of worker(store, roles)';
+const EXPECTED_MODULE = 'a file that exports "roles" in the format of worker(store, roles)';
 /** In addition to one per handler: for claiming jobs, for maintenance, and for jobs that handlers enqueue. */
 const OTHER_CONNECTIONS = 3;
-const CLOSE_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Resolves when the worker has stopped. Rejects with ConfigError before it claims any job. */
-export async function workJobs(line: Database, command: Work): Promise<Printed> {
-  const { roles: exported, options = {}, outbox } = await moduleAt(command.module);
+export async function workJobs(line: Database, command: Work): Promise<CommandOutput> {
+  const { roles: exportedRoles, options = {}, outbox } = await loadWorkModule(command.module);
   const { concurrency = options.concurrency ?? 1, directUrl } = command;
   const work = async <Tx>(
     store: JobStore<Tx>,
     database: unknown,
     close: () => Promise<void>,
-  ): Promise<Printed> => {
+  ): Promise<CommandOutput> => {
     // Fail at startup if the database is unreachable or not migrated.
     await store.look();
-    const roles = typeof exported === 'function' ? await exported(database) : exported;
-    const running = worker(store, roles, { ...options, concurrency });
+    const roles = typeof exportedRoles === 'function' ? await exportedRoles(database) : exportedRoles;
+    const jobWorker = worker(store, roles, { ...options, concurrency });
     const names = Object.keys(roles);
     process.stderr.write(
       `Running ${names.join(', ')} with concurrency ${concurrency}. Stop with Ctrl-C or SIGTERM.\n`,
     );
-    const stopped = asked(() => running.stop()).then(() => ({
+    const stopped = waitForStopSignal(() => jobWorker.stop()).then(() => ({
       object: { roles: names, stopped: true },
       lines: ['The worker has stopped. Its jobs have finished or were returned to the queue.'],
     }));
     // A handler that ignores its signal may still hold a connection, which the pool would wait for.
-    return closeAfter(stopped, close, CLOSE_MS);
+    return closeAfter(stopped, close, CLOSE_TIMEOUT_MS);
   };
   if (isMongodb(line.url)) {
     const db = await openMongodb(line.url);
@@ -74,14 +74,14 @@ export async function workJobs(line: Database, command: Work): Promise<Printed> 
 }
 
 /** The worker handles SIGTERM itself, including a second one, so Ctrl-C is forwarded as SIGTERM. */
-function asked(stop: () => Promise<void>): Promise<void> {
-  return new Promise((resolved) => {
-    const again = oncePerInterrupt(() => process.kill(process.pid, 'SIGTERM'));
-    process.on('SIGINT', again);
+function waitForStopSignal(stop: () => Promise<void>): Promise<void> {
+  return new Promise((resolveStopped) => {
+    const forwardInterrupt = oncePerInterrupt(() => process.kill(process.pid, 'SIGTERM'));
+    process.on('SIGINT', forwardInterrupt);
     process.on('SIGTERM', () => {
       void stop().then(() => {
-        process.off('SIGINT', again);
-        resolved();
+        process.off('SIGINT', forwardInterrupt);
+        resolveStopped();
       });
     });
   });
@@ -90,19 +90,23 @@ function asked(stop: () => Promise<void>): Promise<void> {
 type Roles = Readonly<Record<string, RoleOptions<unknown>>>;
 
 /** Resolves a relative path against the current directory. */
-async function moduleAt(module: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
+async function loadWorkModule(module: string): Promise<WorkModule & Required<Pick<WorkModule, 'roles'>>> {
   let loaded: WorkModule;
   try {
     loaded = (await import(pathToFileURL(resolve(module)).href)) as WorkModule;
   } catch (error) {
-    throw refusedAs(
+    throw describedOptionError(
       'MODULE',
       `${JSON.stringify(module)}, which cannot be loaded: ${textOf(error)}`,
-      ACCEPTED,
+      EXPECTED_MODULE,
     );
   }
   const { roles } = loaded;
   if (typeof roles !== 'function' && (typeof roles !== 'object' || roles === null))
-    throw refusedAs('MODULE', `${JSON.stringify(module)}, which exports no roles`, ACCEPTED);
+    throw describedOptionError(
+      'MODULE',
+      `${JSON.stringify(module)}, which exports no roles`,
+      EXPECTED_MODULE,
+    );
   return { ...loaded, roles };
 }

@@ -1,5 +1,12 @@
 /** The variables that a function's `env:` can set. */
-import { CLAIMING, DELAYING, FORMATS, FORWARDING, type Key, ORDERING } from './key.ts';
+import {
+  CLAIMING_KINDS,
+  DELAYING_KINDS,
+  FORMATS,
+  FORWARDING_KINDS,
+  type Key,
+  ORDERING_KINDS,
+} from './key.ts';
 
 export const ENV_KEYS = {
   HANDLER_TIMEOUT: {
@@ -42,19 +49,19 @@ export const ENV_KEYS = {
     description: 'How long a claim lasts after its process has crashed.',
     format: FORMATS.duration,
     default: '30s',
-    kinds: CLAIMING,
+    kinds: CLAIMING_KINDS,
   },
   DEDUP_RETENTION: {
     description: 'How long a processed message is remembered. At least 7d.',
     format: FORMATS.duration,
     default: '8d',
-    kinds: CLAIMING,
+    kinds: CLAIMING_KINDS,
   },
   DEDUP_ON_CONFLICT: {
     description: 'The outcome if a known dedupId arrives with different data.',
     format: { enum: ['deadLetter', 'ack', 'process'] },
     default: 'deadLetter',
-    kinds: CLAIMING,
+    kinds: CLAIMING_KINDS,
   },
   DEDUP_ON_STORE_UNAVAILABLE: {
     description: 'The outcome while the store is down.',
@@ -66,7 +73,7 @@ export const ENV_KEYS = {
     description: 'How long a process may hold a stream without progress.',
     format: FORMATS.duration,
     default: '60s',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_START: {
     description: 'The first sequence number of a new stream, or counter.',
@@ -78,7 +85,7 @@ export const ENV_KEYS = {
       errorMessage: 'Use an integer from 1, or counter',
     },
     default: 1,
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_MAX_ATTEMPTS: {
     description: 'How many times a message is attempted before ORDER_ON_POISON applies.',
@@ -90,58 +97,58 @@ export const ENV_KEYS = {
       errorMessage: 'Use an integer from 1 to 19, because Pub/Sub dead-letters a message after 20 attempts',
     },
     default: 10,
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_ON_POISON: {
     description: 'Whether a message that has failed all its attempts blocks its stream or is skipped.',
     format: { enum: ['block', 'skip'] },
     default: 'block',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_ON_GAP: {
     description: 'Whether a stream waits for a missing number.',
     format: { enum: ['wait', 'skip'] },
     default: 'wait',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_GAP_TIMEOUT: {
     description: 'How long a stream waits for a missing sequence number before ORDER_ON_GAP applies.',
     format: FORMATS.duration,
     default: '5m',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_ON_UNKNOWN_STALE: {
     description:
       'The outcome for an already processed sequence number that is too old to compare with the original message.',
     format: { enum: ['deadLetter', 'ack'] },
     default: 'deadLetter',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_FAST_HOLD: {
     description: 'Whether instances that share a stream hold early messages without a transaction.',
     format: { enum: ['off', 'on'] },
     default: 'off',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   ORDER_SCOPE: {
     description:
       "Whether each subscription has its own streams (source), or all of the function's subscriptions share them (consumer).",
     format: { enum: ['source', 'consumer'] },
     default: 'source',
-    kinds: ORDERING,
+    kinds: ORDERING_KINDS,
   },
   DELAY_LEDGER: {
     description:
       'Which delayed messages are recorded in Firestore: those with a scheduleKey (keys), all, or none (off).',
     format: { enum: ['keys', 'all', 'off'] },
     default: 'keys',
-    kinds: DELAYING,
+    kinds: DELAYING_KINDS,
   },
   DELAY_PAYLOADS: {
     description: 'Whether a message that is too large for a task waits in Firestore.',
     format: { enum: ['on', 'off'] },
     default: 'on',
-    kinds: DELAYING,
+    kinds: DELAYING_KINDS,
   },
   DELAY_SPREAD: {
     description: 'How much the delays of two copies of a message may differ.',
@@ -159,7 +166,7 @@ export const ENV_KEYS = {
     description: "Whether the function publishes your outbox's pending rows every minute.",
     format: { enum: ['off', 'on'] },
     default: 'off',
-    kinds: FORWARDING,
+    kinds: FORWARDING_KINDS,
   },
   OUTBOX_SHARDS: {
     description: 'The shards option of your outbox.',

@@ -62,11 +62,11 @@ function valueAt(consumer: object, path: string): unknown {
   return value === false ? undefined : value;
 }
 
-function holds(condition: Condition, consumer: object): boolean {
+function isConditionMet(condition: Condition, consumer: object): boolean {
   const { path, operator, other, text, milliseconds } = parseCondition(condition);
   const left = valueAt(consumer, path);
   const right = other === undefined ? undefined : valueAt(consumer, other);
-  const excess = millisecondsOf(left) - (milliseconds ?? millisecondsOf(right));
+  const differenceMs = millisecondsOf(left) - (milliseconds ?? millisecondsOf(right));
   switch (operator) {
     case 'set':
       return left !== undefined;
@@ -75,11 +75,11 @@ function holds(condition: Condition, consumer: object): boolean {
     case '!=':
       return left !== undefined && right !== undefined && !isSameValue(left, right);
     case '<':
-      return excess < 0;
+      return differenceMs < 0;
     case '<=':
-      return excess <= 0;
+      return differenceMs <= 0;
     case '>':
-      return excess > 0;
+      return differenceMs > 0;
   }
 }
 
@@ -94,7 +94,7 @@ export type Finding = Readonly<{ key: string; reason: string }>;
 /** Returns the keys that break a rule. `consumer` is a function or a subscriber with its `kind`. */
 export const evaluate = (rules: readonly Rule[], consumer: Readonly<{ kind: string }>): Finding[] =>
   rules.flatMap(({ keys, when, all = [], unless = [], reason }) => {
-    const test = (condition: Condition): boolean => holds(condition, consumer);
+    const test = (condition: Condition): boolean => isConditionMet(condition, consumer);
     const applies = (when?.some(test) ?? true) && all.every(test) && !unless.some(test);
     return applies ? keys.filter(test).map((key) => ({ key, reason })) : [];
   });

@@ -1,6 +1,6 @@
 /** The keys of pubsub-guarantees.yaml, as a type and as a table. */
 import { ENV } from './env.ts';
-import { FORMATS, FORWARDING, FUNCTION_KINDS, type FunctionKind, type Key, type Table } from './key.ts';
+import { FORMATS, FORWARDING_KINDS, FUNCTION_KINDS, type FunctionKind, type Key, type Table } from './key.ts';
 import { POLICIES, type Policies, SUBSCRIBER_OPTIONS, type SubscriberOptions } from './subscriber.ts';
 
 export type FileSubscriber = SubscriberOptions & Readonly<{ topic: string }>;
@@ -50,7 +50,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
     description: 'The topic that the function publishes to.',
     format: FORMATS.topic,
     required: true,
-    kinds: FORWARDING,
+    kinds: FORWARDING_KINDS,
     otherKinds: 'a saga publishes to its steps',
   },
   steps: {
@@ -93,7 +93,7 @@ export const FUNCTION_KEYS: Table<RouteKeys & FunctionOptions & FunctionEnv> = {
   env: ENV,
 };
 
-const matching = (pattern: string, errorMessage: string): NonNullable<Key['format']> => ({
+const patternFormat = (pattern: string, errorMessage: string): NonNullable<Key['format']> => ({
   type: 'string',
   pattern,
   errorMessage,
@@ -102,7 +102,7 @@ const matching = (pattern: string, errorMessage: string): NonNullable<Key['forma
 export const DATABASE_KEYS: Table<Database> = {
   name: {
     description: 'The database ID.',
-    format: matching(
+    format: patternFormat(
       '^(\\(default\\)|[a-z][a-z0-9-]{2,61}[a-z0-9])$',
       'Use (default), or 4 to 63 lowercase letters, digits and hyphens that start with a letter',
     ),
@@ -115,7 +115,7 @@ export const DATABASE_KEYS: Table<Database> = {
   },
   prefix: {
     description: 'The prefix of every collection name.',
-    format: matching(
+    format: patternFormat(
       '^[A-Za-z][A-Za-z0-9-]{0,99}$',
       'Use at most 100 letters, digits and hyphens that start with a letter',
     ),
@@ -126,7 +126,7 @@ export const DATABASE_KEYS: Table<Database> = {
 export const REPUBLISHER_KEYS: Table<Republisher> = {
   service: {
     description: 'The App Engine service.',
-    format: matching(
+    format: patternFormat(
       '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$',
       'Use at most 63 lowercase letters, digits and hyphens',
     ),
@@ -140,7 +140,7 @@ export const REPUBLISHER_KEYS: Table<Republisher> = {
   },
   image: {
     description: 'A container image. Selects Cloud Run instead of App Engine.',
-    format: matching(
+    format: patternFormat(
       '^[a-z0-9][A-Za-z0-9._/:@-]+$',
       'Use an image name such as europe-docker.pkg.dev/my-shop/images/republisher:1',
     ),
@@ -150,7 +150,7 @@ export const REPUBLISHER_KEYS: Table<Republisher> = {
 export const FILE_KEYS: Table<ConfigFile> = {
   project: {
     description: 'The Google Cloud project. deploy requires it, and dev defaults to demo-project.',
-    format: matching(
+    format: patternFormat(
       '^([a-z][a-z0-9.-]*:)?[a-z][a-z0-9-]{4,28}[a-z0-9]$',
       'Use a project ID of 6 to 30 lowercase letters, digits and hyphens that starts with a letter',
     ),
@@ -158,7 +158,7 @@ export const FILE_KEYS: Table<ConfigFile> = {
   region: {
     description:
       'The region of the functions and queues. deploy requires it, and dev defaults to us-central1.',
-    format: matching('^[a-z]+-[a-z]+[0-9]+$', 'Use a region such as europe-west1'),
+    format: patternFormat('^[a-z]+-[a-z]+[0-9]+$', 'Use a region such as europe-west1'),
   },
   topics: {
     description: 'Topics that already exist, or that you only publish to. Other topics need no entry here.',
@@ -184,7 +184,7 @@ export const FILE_KEYS: Table<ConfigFile> = {
   },
   serviceAccount: {
     description: 'The account that your own code runs as. By default, deploy creates one.',
-    format: matching(
+    format: patternFormat(
       '^[a-z0-9-]+@[a-z0-9.-]+\\.gserviceaccount\\.com$',
       'Use the email address of a service account, such as app@my-shop.iam.gserviceaccount.com',
     ),
@@ -201,7 +201,7 @@ export const FILE_KEYS: Table<ConfigFile> = {
         description: 'The notification channels of the alerts.',
         format: {
           type: 'array',
-          items: matching(
+          items: patternFormat(
             '^projects/[^/,\\s]+/notificationChannels/[^/,\\s]+$',
             'Use a full name such as projects/my-shop/notificationChannels/123',
           ),

@@ -3,10 +3,10 @@
 export const FUNCTION_KINDS = ['dedup', 'delay', 'fifo', 'pipeline', 'saga'] as const;
 export type FunctionKind = (typeof FUNCTION_KINDS)[number];
 
-export const FORWARDING: readonly FunctionKind[] = ['dedup', 'delay', 'fifo', 'pipeline'];
-export const CLAIMING: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
-export const ORDERING: readonly FunctionKind[] = ['fifo', 'pipeline'];
-export const DELAYING: readonly FunctionKind[] = ['delay', 'pipeline', 'saga'];
+export const FORWARDING_KINDS: readonly FunctionKind[] = ['dedup', 'delay', 'fifo', 'pipeline'];
+export const CLAIMING_KINDS: readonly FunctionKind[] = ['dedup', 'pipeline', 'saga'];
+export const ORDERING_KINDS: readonly FunctionKind[] = ['fifo', 'pipeline'];
+export const DELAYING_KINDS: readonly FunctionKind[] = ['delay', 'pipeline', 'saga'];
 
 type JsonType = 'string' | 'number' | 'integer' | 'boolean' | 'array' | 'object';
 

@@ -6,7 +6,7 @@ import { POLICIES } from './subscriber.ts';
 
 const TIMING_SELECTORS = ['select.delay', 'select.deliverAt', 'select.scheduleKey'];
 const ORDER_SELECTORS = ['select.sequence', 'select.sequenceKey'];
-const SUBSCRIBER = ['kind=subscriber'];
+const IS_SUBSCRIBER = ['kind=subscriber'];
 
 /** Options that cannot work together. Subscribers and functions also check these rows when they start. */
 export const COMBINATION_RULES: readonly Rule[] = [
@@ -18,19 +18,19 @@ export const COMBINATION_RULES: readonly Rule[] = [
   },
   {
     keys: ['select.dedupId'],
-    when: SUBSCRIBER,
+    when: IS_SUBSCRIBER,
     unless: ['once'],
     reason: 'has no effect without once: true',
   },
   {
     keys: TIMING_SELECTORS,
-    when: SUBSCRIBER,
+    when: IS_SUBSCRIBER,
     unless: ['later', 'debounce'],
     reason: 'has no effect without later: true',
   },
   {
     keys: ORDER_SELECTORS,
-    when: SUBSCRIBER,
+    when: IS_SUBSCRIBER,
     unless: ['inOrder'],
     reason: 'has no effect without inOrder: true',
   },
@@ -74,7 +74,7 @@ export const COMBINATION_RULES: readonly Rule[] = [
   },
 ];
 
-const atMost = (key: string, limit: string, reason = `must be at most ${limit}`): Rule => ({
+const maxDurationRule = (key: string, limit: string, reason = `must be at most ${limit}`): Rule => ({
   keys: [key],
   when: [`${key}>${limit}`],
   reason,
@@ -84,7 +84,7 @@ const atMost = (key: string, limit: string, reason = `must be at most ${limit}`)
 const MAX_RETENTION = '36500d';
 /** A larger number of milliseconds is not exact. */
 const MAX_DURATION = '104249991d';
-const FORGOTTEN = 'or a version would be forgotten while its message is processed';
+const VERSION_FORGOTTEN_REASON = 'or a version would be forgotten while its message is processed';
 
 /** The limits of the policies' durations. A subscriber's stages check their own, because code can also set a lease. */
 export const POLICY_LIMITS: readonly Rule[] = [
@@ -97,23 +97,23 @@ export const POLICY_LIMITS: readonly Rule[] = [
     keys: ['latest.retention'],
     when: ['latest.retention<=30s'],
     unless: ['env.DEDUP_LEASE'],
-    reason: `must be longer than the lease of 30s, ${FORGOTTEN}`,
+    reason: `must be longer than the lease of 30s, ${VERSION_FORGOTTEN_REASON}`,
   },
   {
     keys: ['latest.retention'],
     when: ['latest.retention<=env.DEDUP_LEASE'],
-    reason: `must be longer than DEDUP_LEASE, ${FORGOTTEN}`,
+    reason: `must be longer than DEDUP_LEASE, ${VERSION_FORGOTTEN_REASON}`,
   },
-  atMost('latest.retention', MAX_RETENTION),
-  atMost('expire.after', MAX_DURATION),
+  maxDurationRule('latest.retention', MAX_RETENTION),
+  maxDurationRule('expire.after', MAX_DURATION),
 ];
 
 const HAS_OUTBOX = ['kind=saga', 'env.OUTBOX=on'];
-const SKIPPED = 'with ORDER_ON_GAP skip, or a message could be skipped while it is being delivered';
+const GAP_SKIP_REASON = 'with ORDER_ON_GAP skip, or a message could be skipped while it is being delivered';
 
 /** The limits of `env:` in a config file. A function that is deployed in another way can exceed some of them. */
 const ENV_RULES: readonly Rule[] = [
-  atMost('env.DEDUP_RETENTION', MAX_RETENTION),
+  maxDurationRule('env.DEDUP_RETENTION', MAX_RETENTION),
   {
     keys: ['env.OUTBOX_RETENTION'],
     when: HAS_OUTBOX,
@@ -121,20 +121,24 @@ const ENV_RULES: readonly Rule[] = [
     reason: `must be at most ${MAX_RETENTION}`,
   },
   // The ack deadline is 30 seconds longer, and at most 600 seconds.
-  atMost('env.HANDLER_TIMEOUT', '570s', "is too long for Pub/Sub's longest ack deadline. Use at most 570s"),
+  maxDurationRule(
+    'env.HANDLER_TIMEOUT',
+    '570s',
+    "is too long for Pub/Sub's longest ack deadline. Use at most 570s",
+  ),
   // A lease must end within 18 retries of 10 seconds.
-  atMost(
+  maxDurationRule(
     'env.DEDUP_LEASE',
     '180s',
     'is so long that a message could use up its delivery attempts during one claim. Use at most 180s',
   ),
   ...['PUBLISHER_REPEATS_WITHIN', 'DELAY_SPREAD', 'REPUBLISHER_OUTAGE', 'OUTBOX_RETENTION'].map((variable) =>
-    atMost(`env.${variable}`, MAX_DURATION),
+    maxDurationRule(`env.${variable}`, MAX_DURATION),
   ),
   // A deployment passes these in seconds, and a function reads at most twelve digits. The script's
   // `--env` passes the value as it is written.
   ...['ORDER_LEASE', 'ORDER_GAP_TIMEOUT'].map((variable) => ({
-    ...atMost(`env.${variable}`, '11574074d'),
+    ...maxDurationRule(`env.${variable}`, '11574074d'),
     unless: ['route=script'],
   })),
   { keys: ['env.OUTBOX_RETENTION'], when: ['env.OUTBOX_RETENTION<1m'], reason: 'must be at least 1m' },
@@ -154,33 +158,35 @@ const ENV_RULES: readonly Rule[] = [
     keys: ['env.ORDER_GAP_TIMEOUT'],
     all: ['env.ORDER_ON_GAP=skip', 'env.ORDER_GAP_TIMEOUT<60s'],
     unless: ['env.HANDLER_TIMEOUT'],
-    reason: `must be at least the handler timeout of 60s ${SKIPPED}`,
+    reason: `must be at least the handler timeout of 60s ${GAP_SKIP_REASON}`,
   },
   {
     keys: ['env.ORDER_GAP_TIMEOUT'],
     all: ['env.ORDER_ON_GAP=skip', 'env.ORDER_GAP_TIMEOUT<env.HANDLER_TIMEOUT'],
-    reason: `must be at least HANDLER_TIMEOUT ${SKIPPED}`,
+    reason: `must be at least HANDLER_TIMEOUT ${GAP_SKIP_REASON}`,
   },
 ];
 
 /** Lists the outermost keys that a kind of function does not accept, with the kinds that do. */
-const foreignKeys = (
+const unsupportedKeys = (
   table: Readonly<Record<string, Key>>,
   kind: FunctionKind,
   prefix = '',
 ): Readonly<{ path: string; only: string }>[] =>
   Object.entries(table).flatMap(([name, { kinds, keys = {} }]) =>
     kinds === undefined || kinds.includes(kind)
-      ? foreignKeys(keys, kind, `${prefix}${name}.`)
+      ? unsupportedKeys(keys, kind, `${prefix}${name}.`)
       : [{ path: prefix + name, only: kinds.join(', ') }],
   );
 
 const kindRules = (kind: FunctionKind): Rule[] =>
-  [...Map.groupBy(foreignKeys({ ...POLICIES, env: ENV }, kind), ({ only }) => only)].map(([only, keys]) => ({
-    keys: keys.map(({ path }) => path),
-    when: [`kind=${kind}`],
-    reason: `does not apply to the kind ${kind}, only to ${only}. Remove it`,
-  }));
+  [...Map.groupBy(unsupportedKeys({ ...POLICIES, env: ENV }, kind), ({ only }) => only)].map(
+    ([only, keys]) => ({
+      keys: keys.map(({ path }) => path),
+      when: [`kind=${kind}`],
+      reason: `does not apply to the kind ${kind}, only to ${only}. Remove it`,
+    }),
+  );
 
 /** Returns every rule of a config file, including those that follow from the `kinds` of the policies and variables. */
 export const fileRules = (): Rule[] => [

@@ -2,7 +2,7 @@
  * The keys of a subscriber, as a type and as a table. Functions have the same policies. To add a key, add it to both and
  * run `npm run generate`.
  */
-import { type Format, FORMATS, FORWARDING, type Key, ORDERING, type Table } from './key.ts';
+import { type Format, FORMATS, FORWARDING_KINDS, type Key, ORDERING_KINDS, type Table } from './key.ts';
 
 type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
@@ -73,42 +73,42 @@ type PolicyTable = {
     Readonly<{ keys: Table<NonNullable<Policies[Name]>, PolicyKey> }>;
 };
 
-const TIMED = ['delay', 'pipeline'] as const;
+const TIMING_KINDS = ['delay', 'pipeline'] as const;
 
 export const POLICIES: PolicyTable = {
   select: {
     description: 'Reads these values from the body or from other attributes.',
-    kinds: FORWARDING,
+    kinds: FORWARDING_KINDS,
     keys: {
       dedupId: { description: 'Identifies duplicates.', format: FORMATS.key, variable: 'SELECT_DEDUP_ID' },
       delay: {
         description: 'How long the message waits.',
         format: FORMATS.selector,
-        kinds: TIMED,
+        kinds: TIMING_KINDS,
         variable: 'SELECT_DELAY',
       },
       deliverAt: {
         description: 'When the message is due.',
         format: FORMATS.selector,
-        kinds: TIMED,
+        kinds: TIMING_KINDS,
         variable: 'SELECT_DELIVER_AT',
       },
       scheduleKey: {
         description: 'A later message with this key replaces the waiting one.',
         format: FORMATS.key,
-        kinds: TIMED,
+        kinds: TIMING_KINDS,
         variable: 'SELECT_SCHEDULE_KEY',
       },
       sequence: {
         description: 'The number of the message in its stream.',
         format: FORMATS.selector,
-        kinds: ORDERING,
+        kinds: ORDERING_KINDS,
         variable: 'SELECT_SEQUENCE',
       },
       sequenceKey: {
         description: 'Identifies the stream.',
         format: FORMATS.key,
-        kinds: ORDERING,
+        kinds: ORDERING_KINDS,
         variable: 'SELECT_SEQUENCE_KEY',
       },
       onMissing: {
@@ -121,7 +121,7 @@ export const POLICIES: PolicyTable = {
   },
   expire: {
     description: 'Stops messages that are too old from being processed.',
-    kinds: FORWARDING,
+    kinds: FORWARDING_KINDS,
     keys: {
       after: {
         description: 'The age limit, counted from the due time or the publish time.',

@@ -85,7 +85,7 @@ type Consumer = Readonly<{ kind: string }>;
 type Warning = Readonly<{ key: string; text: string }>;
 
 /** Returns the warnings about the options of one function or subscriber. */
-export const ownWarnings = (name: string, consumer: Consumer): Warning[] =>
+export const consumerWarnings = (name: string, consumer: Consumer): Warning[] =>
   evaluate(
     WARNINGS.filter((rule) => !isChainRule(rule)),
     consumer,

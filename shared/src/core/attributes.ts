@@ -68,7 +68,7 @@ export const SEQUENCE_ATTRIBUTES: readonly string[] = [
  */
 export const LONGEST_DELAY_SECONDS = 315_360_000;
 /** The limit for dedupId, scheduleKey and sequenceKey, which is Pub/Sub's limit for any attribute value. */
-const KEY_BYTES = 1_024;
+const MAX_KEY_BYTES = 1_024;
 
 /** A message's position in an ordered stream. */
 export type Sequence = Readonly<{
@@ -116,14 +116,18 @@ export function parseDeliveryOptions(
   const cancel = parseCancel(attributes);
   const deliverAtMs = parseDueTime(attributes, message.publishTime.getTime());
   const sequence = parseSequence(attributes, message.orderingKey);
-  const asksForTime =
+  const hasDueTime =
     attributes[ATTRIBUTE.delay] !== undefined || attributes[ATTRIBUTE.deliverAt] !== undefined;
   if (cancel && scheduleKey === undefined)
-    throw refuse('cancel', 'true', 'a scheduleKey attribute that names the delivery to cancel');
-  if (cancel && asksForTime)
-    throw refuse('cancel', 'true', 'no delay or deliverAt attribute on a cancellation');
-  if (sequence !== undefined && (asksForTime || scheduleKey !== undefined)) {
-    throw refuse(
+    throw invalidAttributeError(
+      'cancel',
+      'true',
+      'a scheduleKey attribute that names the delivery to cancel',
+    );
+  if (cancel && hasDueTime)
+    throw invalidAttributeError('cancel', 'true', 'no delay or deliverAt attribute on a cancellation');
+  if (sequence !== undefined && (hasDueTime || scheduleKey !== undefined)) {
+    throw invalidAttributeError(
       'sequence',
       String(sequence.number),
       'no delay, deliverAt or scheduleKey on a numbered message, because it would hold up the rest of its stream',
@@ -139,7 +143,7 @@ export function parseDeliveryOptions(
 }
 
 /** Rejects a schedule in a stage that has no ledger, because the delivery could not be replaced or canceled. */
-export function refuseSchedule({ scheduleKey }: DeliveryOptions): void {
+export function rejectSchedule({ scheduleKey }: DeliveryOptions): void {
   if (scheduleKey === undefined) return;
   throw new PermanentError(
     'SCHEDULE_KEY_UNSUPPORTED',
@@ -156,17 +160,17 @@ function parseKey(attributes: Attributes, name: string): string | undefined {
   const value = attributes[name];
   if (value === undefined) return undefined;
   const bytes = byteLength(value);
-  if (bytes < 1 || bytes > KEY_BYTES)
-    throw refuse(name, value, `1 to ${KEY_BYTES} bytes of UTF-8, not ${bytes}`);
+  if (bytes < 1 || bytes > MAX_KEY_BYTES)
+    throw invalidAttributeError(name, value, `1 to ${MAX_KEY_BYTES} bytes of UTF-8, not ${bytes}`);
   // Lone surrogates all encode to the same UTF-8 bytes, so two different keys could collide.
-  if (!value.isWellFormed()) throw refuse(name, value, 'well-formed Unicode');
+  if (!value.isWellFormed()) throw invalidAttributeError(name, value, 'well-formed Unicode');
   return value;
 }
 
 function parseCancel(attributes: Attributes): true | undefined {
   const value = attributes[ATTRIBUTE.cancel];
   if (value === undefined) return undefined;
-  if (value !== 'true') throw refuse(ATTRIBUTE.cancel, value, '"true"');
+  if (value !== 'true') throw invalidAttributeError(ATTRIBUTE.cancel, value, '"true"');
   return true;
 }
 
@@ -184,27 +188,27 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
   const delay = attributes[ATTRIBUTE.delay];
   const deliverAt = attributes[ATTRIBUTE.deliverAt];
   if (delay !== undefined && deliverAt !== undefined) {
-    throw refuse(ATTRIBUTE.deliverAt, deliverAt, 'either delay or deliverAt, not both');
+    throw invalidAttributeError(ATTRIBUTE.deliverAt, deliverAt, 'either delay or deliverAt, not both');
   }
   if (delay !== undefined) {
     const delayMs = parseDelay(delay);
     if (delayMs === undefined) {
       const accepted = `seconds from 0 to ${LONGEST_DELAY_SECONDS}, or an integer with a unit (ms, s, m, h or d) up to 3650d`;
-      throw refuse(ATTRIBUTE.delay, delay, accepted);
+      throw invalidAttributeError(ATTRIBUTE.delay, delay, accepted);
     }
     return delayMs === 0 ? undefined : publishTimeMs + delayMs;
   }
   if (deliverAt === undefined) return undefined;
   const dueTimeMs = parseTimestamp(deliverAt);
   if (dueTimeMs === undefined) {
-    throw refuse(
+    throw invalidAttributeError(
       ATTRIBUTE.deliverAt,
       deliverAt,
       'an RFC 3339 time with Z or an offset, such as 2030-01-31T08:00:00Z',
     );
   }
   if (dueTimeMs > publishTimeMs + LONGEST_DELAY_SECONDS * 1_000) {
-    throw refuse(
+    throw invalidAttributeError(
       ATTRIBUTE.deliverAt,
       deliverAt,
       `at most ten years (${LONGEST_DELAY_SECONDS} s) after the publish time`,
@@ -215,21 +219,29 @@ function parseDueTime(attributes: Attributes, publishTimeMs: number): number | u
 
 function parseSequence(attributes: Attributes, orderingKey: string | undefined): Sequence | undefined {
   const text = attributes[ATTRIBUTE.sequence];
-  const named = parseKey(attributes, ATTRIBUTE.sequenceKey);
+  const sequenceKey = parseKey(attributes, ATTRIBUTE.sequenceKey);
   const epoch = parseKey(attributes, ATTRIBUTE.sequenceEpoch);
   if (text === undefined) {
-    if (named !== undefined)
-      throw refuse(ATTRIBUTE.sequenceKey, named, 'a sequence attribute on the same message');
+    if (sequenceKey !== undefined)
+      throw invalidAttributeError(
+        ATTRIBUTE.sequenceKey,
+        sequenceKey,
+        'a sequence attribute on the same message',
+      );
     if (epoch !== undefined)
-      throw refuse(ATTRIBUTE.sequenceEpoch, epoch, 'a sequence attribute on the same message');
+      throw invalidAttributeError(ATTRIBUTE.sequenceEpoch, epoch, 'a sequence attribute on the same message');
     return undefined;
   }
   if (!/^[1-9][0-9]{0,15}$/.test(text) || !Number.isSafeInteger(Number(text))) {
-    throw refuse(ATTRIBUTE.sequence, text, `an integer from 1 to ${Number.MAX_SAFE_INTEGER}, digits only`);
+    throw invalidAttributeError(
+      ATTRIBUTE.sequence,
+      text,
+      `an integer from 1 to ${Number.MAX_SAFE_INTEGER}, digits only`,
+    );
   }
-  const key = named ?? orderingKey;
+  const key = sequenceKey ?? orderingKey;
   if (key === undefined || key === '') {
-    throw refuse(
+    throw invalidAttributeError(
       ATTRIBUTE.sequence,
       text,
       'a sequenceKey attribute or an ordering key that names the stream',
@@ -239,15 +251,19 @@ function parseSequence(attributes: Attributes, orderingKey: string | undefined):
 }
 
 /** These values may be personal data, so errors show only their short hash. */
-const IDENTIFIERS: ReadonlySet<string> = new Set([
+const HASHED_ATTRIBUTES: ReadonlySet<string> = new Set([
   ATTRIBUTE.dedupId,
   ATTRIBUTE.scheduleKey,
   ATTRIBUTE.sequenceKey,
 ]);
 
 /** Shortens the value, because a dead letter's error text is limited. */
-function refuse(name: string, value: string, accepted: string): PermanentError {
-  const cut = value.length > 60 ? `${value.slice(0, 60)}…` : value;
-  const shown = IDENTIFIERS.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(cut);
-  return new PermanentError('INVALID_ATTRIBUTE', `Attribute ${name} is ${shown}. Expected: ${accepted}.`);
+function invalidAttributeError(name: string, value: string, accepted: string): PermanentError {
+  const truncated = value.length > 60 ? `${value.slice(0, 60)}…` : value;
+  const displayedValue =
+    HASHED_ATTRIBUTES.has(name) && value !== '' ? identifierHash(value) : JSON.stringify(truncated);
+  return new PermanentError(
+    'INVALID_ATTRIBUTE',
+    `Attribute ${name} is ${displayedValue}. Expected: ${accepted}.`,
+  );
 }

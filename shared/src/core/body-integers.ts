@@ -7,7 +7,7 @@
  */
 import { propertyOf } from './shown-value.ts';
 
-export type Verdict<Body> =
+export type ValidationResult<Body> =
   | Readonly<{ value: Body; issues?: undefined }>
   | Readonly<{ issues: readonly Issue[] }>;
 
@@ -17,7 +17,7 @@ export type Issue = Readonly<{
 }>;
 
 type Path = readonly string[];
-type Validate<Body> = (value: unknown) => Verdict<Body> | Promise<Verdict<Body>>;
+type Validate<Body> = (value: unknown) => ValidationResult<Body> | Promise<ValidationResult<Body>>;
 
 export const pathOf = ({ path = [] }: Issue): Path =>
   path.map((part) => String(typeof part === 'object' ? part.key : part));
@@ -31,33 +31,37 @@ export async function validateIntegers<Body>(
   validate: Validate<Body>,
   parsed: unknown,
   onRounded?: (issues: readonly Issue[]) => void,
-): Promise<Verdict<Body>> {
+): Promise<ValidationResult<Body>> {
   if (!hasLeaf(parsed, (leaf) => isLargeNumber(leaf) || typeof leaf === 'bigint')) return validate(parsed);
   // Each attempt gets a copy, because a schema may modify its input.
-  const attempt = async (value: unknown): Promise<Verdict<Body>> => validate(structuredClone(value));
+  const attempt = async (value: unknown): Promise<ValidationResult<Body>> => validate(structuredClone(value));
   let input = parsed;
-  let verdict = await attempt(input);
+  let result = await attempt(input);
 
   if (hasLeaf(parsed, isLargeNumber)) {
-    const output = verdict.issues === undefined ? verdict.value : undefined;
-    const exact = mapLeaves(parsed, (leaf, path) =>
+    const output = result.issues === undefined ? result.value : undefined;
+    const exactInput = mapLeaves(parsed, (leaf, path) =>
       isLargeNumber(leaf) && typeof path.reduce(propertyOf, output) !== 'number'
         ? BigInt(String(leaf))
         : leaf,
     );
     // A transformation that expects a number throws on a bigint.
-    const second = await attempt(exact).catch(() => undefined);
-    if (second !== undefined) {
-      input = toNumbers(exact, second.issues ?? [], (leaf) => String(Number(leaf)) === String(leaf));
-      verdict = second.issues === undefined ? second : await attempt(input).catch(() => verdict);
+    const exactResult = await attempt(exactInput).catch(() => undefined);
+    if (exactResult !== undefined) {
+      input = toNumbers(
+        exactInput,
+        exactResult.issues ?? [],
+        (leaf) => String(Number(leaf)) === String(leaf),
+      );
+      result = exactResult.issues === undefined ? exactResult : await attempt(input).catch(() => result);
     }
   }
 
-  if (verdict.issues === undefined || onRounded === undefined) return verdict;
-  const rounded = await attempt(toNumbers(input, verdict.issues, () => true));
-  if (rounded.issues !== undefined) return verdict;
-  onRounded(verdict.issues);
-  return rounded;
+  if (result.issues === undefined || onRounded === undefined) return result;
+  const roundedResult = await attempt(toNumbers(input, result.issues, () => true));
+  if (roundedResult.issues !== undefined) return result;
+  onRounded(result.issues);
+  return roundedResult;
 }
 
 /** From 1e21, a number prints an exponent, so integer digits are always parsed as a bigint. */

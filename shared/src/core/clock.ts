@@ -4,7 +4,7 @@
  * The wall clock is comparable between machines but may jump. The monotonic clock never goes back, and measures
  * leases and deadlines inside one process.
  */
-import { refusedAs } from './errors.ts';
+import { describedOptionError } from './errors.ts';
 
 /** Stops a timer that has not fired. Calling it again, or after it fired, does nothing. */
 export type Cancel = () => void;
@@ -36,10 +36,10 @@ export const elapsedMs = (clock: Clock, since: Moment): number =>
   Math.max(clock.monotonic() - since.monotonicMs, clock.now() - since.wallMs);
 
 /** Node's largest timer delay: 2^31 - 1 ms (https://nodejs.org/api/timers.html#settimeoutcallback-delay-args). */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A timer fires this late only if the process was starved of CPU or the machine was suspended. */
-const LATE_MS = 100;
+const LATE_THRESHOLD_MS = 100;
 
 /**
  * Returns the real clock, which is the default for every `clock` option. If a timer fires late because the process
@@ -55,16 +55,16 @@ export function systemClock(): Clock {
     after(milliseconds, callback) {
       let timer: ReturnType<typeof setTimeout>;
       let immediate: ReturnType<typeof setImmediate> | undefined;
-      const arm = (left: number): void => {
-        const step = Math.min(Math.max(left, 0), LONGEST_TIMER_MS);
-        const dueMs = performance.now() + step;
+      const armTimer = (remainingMs: number): void => {
+        const stepMs = Math.min(Math.max(remainingMs, 0), MAX_TIMER_MS);
+        const dueMs = performance.now() + stepMs;
         timer = setTimeout(() => {
-          if (left > step) arm(left - step);
-          else if (performance.now() - dueMs < LATE_MS) callback();
+          if (remainingMs > stepMs) armTimer(remainingMs - stepMs);
+          else if (performance.now() - dueMs < LATE_THRESHOLD_MS) callback();
           else immediate = setImmediate(callback);
-        }, step);
+        }, stepMs);
       };
-      arm(milliseconds);
+      armTimer(milliseconds);
       return () => {
         clearTimeout(timer);
         clearImmediate(immediate);
@@ -83,7 +83,7 @@ export function systemClock(): Clock {
 export function sleep(clock: Clock, milliseconds: number, signal?: AbortSignal): Promise<void> {
   if (typeof clock?.after !== 'function') {
     const accepted = 'a clock, for example systemClock()';
-    return Promise.reject(refusedAs('clock', 'a value without an "after" method', accepted));
+    return Promise.reject(describedOptionError('clock', 'a value without an "after" method', accepted));
   }
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { CALL_CODES, CONFIG_CODES, MESSAGE_CODES, TRANSIENT_CODES } from './codes.ts';
-import { VERDICTS } from './faults.ts';
+import { CLASSIFICATIONS } from './faults.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const OTHER = /(?:^|\/)(?:testing|legacy|contracts|fixtures)\/|\.test\.ts$|(?:^|\/)codes\.ts$/;
@@ -37,7 +37,7 @@ test('every error in the sources uses a code that codes.ts lists for its class',
     unknown.map(([, kind, code]) => `${kind} ${code}`),
     [],
   );
-  const verdicts = Object.values(VERDICTS).flatMap(({ known, otherwise }) => [
+  const verdicts = Object.values(CLASSIFICATIONS).flatMap(({ known, otherwise }) => [
     ...Object.values(known),
     otherwise,
   ]);

@@ -6,7 +6,7 @@ import { PermanentError, TransientError } from './errors.ts';
 import type { Handler, Middleware } from './handler.ts';
 import { callable, listOf } from './options.ts';
 import { isOutcome, outcomeOf } from './outcome.ts';
-import { inheriting } from './traits.ts';
+import { inheritTraits } from './traits.ts';
 
 /**
  * Wraps a handler in middleware, listed from outermost to innermost. Prefer `guarded` unless you need your own order.
@@ -18,23 +18,26 @@ import { inheriting } from './traits.ts';
 export function compose(handler: Handler, middleware: readonly Middleware[]): Handler {
   callable('handler', handler);
   listOf(callable, 'an array of middleware, outermost first')('middleware', middleware);
-  return middleware.reduceRight<Handler>((next, wrap) => caught(made(wrap(next)), next), caught(handler));
+  return middleware.reduceRight<Handler>(
+    (next, wrap) => wrapLayer(assertHandler(wrap(next)), next),
+    wrapLayer(handler),
+  );
 }
 
 /** A common mistake is `compose(handler, [dedup])` in place of `[dedup(claims)]`. */
-function made(handler: Handler): Handler {
+function assertHandler(handler: Handler): Handler {
   callable('The return value of a middleware', handler);
   return handler;
 }
 
-const caught = (handler: Handler, ...inner: readonly Handler[]): Handler =>
-  inheriting(catching(handler), handler, ...inner);
+const wrapLayer = (handler: Handler, ...inner: readonly Handler[]): Handler =>
+  inheritTraits(catchErrors(handler), handler, ...inner);
 
-function catching(handler: Handler): Handler {
+function catchErrors(handler: Handler): Handler {
   return async (message, context) => {
     try {
       const outcome: unknown = await handler(message, context);
-      return isOutcome(outcome) ? outcome : outcomeOf(noOutcome(outcome, context.isLastTry === true));
+      return isOutcome(outcome) ? outcome : outcomeOf(noOutcomeError(outcome, context.isLastTry === true));
     } catch (error) {
       return outcomeOf(error);
     }
@@ -42,7 +45,7 @@ function catching(handler: Handler): Handler {
 }
 
 /** A handler in JavaScript that forgets its `return` must not count as done. */
-export function noOutcome(value: unknown, isLastTry: boolean): TransientError | PermanentError {
+export function noOutcomeError(value: unknown, isLastTry: boolean): TransientError | PermanentError {
   const text = `The handler returned ${value === null ? 'null' : typeof value}. Expected: an outcome, for example ack().`;
   return isLastTry ? new PermanentError('NO_OUTCOME', text) : new TransientError('NO_OUTCOME', text);
 }

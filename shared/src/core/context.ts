@@ -5,7 +5,7 @@ import { silent } from './log.ts';
 import { clock as aClock, isObject, required, text } from './options.ts';
 
 /** The time limit if the caller gives no deadline. */
-const TIME_MS = 60_000;
+const DEFAULT_TIMEOUT_MS = 60_000;
 
 /**
  * Creates a context for a sweep that you run yourself, or for testing a handler. By default, `source` is the
@@ -22,7 +22,7 @@ export function contextFor(clock: Clock, parts: Readonly<{ consumer: string }> &
   return {
     source: parts.consumer,
     now: () => clock.now(),
-    deadline: clock.monotonic() + TIME_MS,
+    deadline: clock.monotonic() + DEFAULT_TIMEOUT_MS,
     signal: parts.signal ?? new AbortController().signal,
     log: silent,
     ...parts,

@@ -1,5 +1,5 @@
 /** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
-import { propertyOf, shownValue } from './shown-value.ts';
+import { propertyOf, formatValue } from './shown-value.ts';
 
 /** Limits the work for a long or circular chain, and for an AggregateError with many members. */
 const MAX_ERRORS = 10;
@@ -25,16 +25,16 @@ export const describeError = (error: unknown): string => describe(error, new Set
 function describe(error: unknown, seen: Set<unknown>): string {
   if (typeof error !== 'object' || error === null) return String(error);
   seen.add(error);
-  const own = ownText(error);
+  const errorText = ownText(error);
   const inner = innerErrors(error)
-    .map((cause) => describeCause(cause, seen, own))
+    .map((cause) => describeCause(cause, seen, errorText))
     .filter((text) => text !== '');
   const causes = [...new Set(inner)].join('; ');
-  if (own !== '' && causes !== '') return `${beforeCause(own)}${causes}`;
-  return own || causes || fallbackText(error);
+  if (errorText !== '' && causes !== '') return `${withCauseSeparator(errorText)}${causes}`;
+  return errorText || causes || fallbackText(error);
 }
 
-const beforeCause = (text: string): string => (text.endsWith('.') ? `${text} Cause: ` : `${text}: `);
+const withCauseSeparator = (text: string): string => (text.endsWith('.') ? `${text} Cause: ` : `${text}: `);
 
 function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): string {
   if (seen.has(cause) || seen.size >= MAX_ERRORS) return '';
@@ -45,7 +45,7 @@ function describeCause(cause: unknown, seen: Set<unknown>, outerText: string): s
     if (outerText.includes(text)) return '';
     // A wrapper often quotes the message of its cause, but not the rest of the chain.
     const quoted =
-      cause instanceof Error && outerText.endsWith(cause.message) ? beforeCause(cause.message) : '';
+      cause instanceof Error && outerText.endsWith(cause.message) ? withCauseSeparator(cause.message) : '';
     return text.startsWith(quoted) ? text.slice(quoted.length) : text;
   } catch {
     return '';
@@ -77,11 +77,15 @@ function ownText(error: object): string {
 
 function fallbackText(error: object): string {
   if (error instanceof Error) return error.name;
-  const print: unknown = propertyOf(error, 'toString');
-  if (typeof print === 'function' && print !== Object.prototype.toString && !Array.isArray(error))
-    return String(print.call(error));
+  const toStringMethod: unknown = propertyOf(error, 'toString');
+  if (
+    typeof toStringMethod === 'function' &&
+    toStringMethod !== Object.prototype.toString &&
+    !Array.isArray(error)
+  )
+    return String(toStringMethod.call(error));
   const names = Object.keys(error).slice(0, MAX_ERRORS);
   return names.length === 0
-    ? shownValue(error)
-    : `${shownValue(error)} with the properties ${names.join(', ')}`;
+    ? formatValue(error)
+    : `${formatValue(error)} with the properties ${names.join(', ')}`;
 }

@@ -5,7 +5,7 @@
 
 import { describeError } from './error-text.ts';
 import { type Fault, faultOfCode, faultOfStatus, isDatabaseFault, isFetchNetworkError } from './faults.ts';
-import { propertyOf, shownValue } from './shown-value.ts';
+import { propertyOf, formatValue } from './shown-value.ts';
 
 type Options = Readonly<{ cause?: unknown }>;
 
@@ -57,11 +57,11 @@ export class ConfigError extends CodedError {
 }
 
 /** Creates the error "PATH is VALUE. Expected: ACCEPTED." Write `accepted` as a noun phrase. */
-export const refused = (path: string, value: unknown, accepted: string): ConfigError =>
-  refusedAs(path, shownValue(value), accepted);
+export const optionError = (path: string, value: unknown, accepted: string): ConfigError =>
+  describedOptionError(path, formatValue(value), accepted);
 
-/** Like `refused`, but `value` is your own description. Use it for a secret. */
-export function refusedAs(path: string, value: string, accepted: string): ConfigError {
+/** Like `optionError`, but `value` is your own description. Use it for a secret. */
+export function describedOptionError(path: string, value: string, accepted: string): ConfigError {
   const option = { path, value, accepted };
   const fullStop = /[.?]$/.test(accepted) ? '' : '.';
   return invalidOption(`${path} is ${value}. Expected: ${accepted}${fullStop}`, option);
@@ -70,7 +70,7 @@ export function refusedAs(path: string, value: string, accepted: string): Config
 /** Creates an `INVALID_OPTION` error whose stack trace starts in the caller's code. */
 export function invalidOption(message: string, option: RefusedOption): ConfigError {
   const error = new ConfigError('INVALID_OPTION', message, { option });
-  if (typeof error.stack === 'string') error.stack = withCallersOnly(error.stack);
+  if (typeof error.stack === 'string') error.stack = keepCallerFrames(error.stack);
   return error;
 }
 
@@ -78,7 +78,7 @@ export function invalidOption(message: string, option: RefusedOption): ConfigErr
  * Removes the library's and Node's frames, because the mistake is in the caller's code. The trace stays complete if
  * no frame would remain, or if the library is bundled.
  */
-function withCallersOnly(stack: string): string {
+function keepCallerFrames(stack: string): string {
   const [message, ...frames] = stack.split(/(?=\n {4}at )/);
   const library = /\((.+[/\\])core[/\\]errors\.[jt]s:/.exec(frames[0] ?? '')?.[1];
   if (library === undefined) return stack;
@@ -102,11 +102,11 @@ export function faultOf(error: unknown): Fault {
   if (error instanceof ConfigError) return 'deployment';
   if (!(error instanceof TransientError))
     return isDatabaseFault(error) ? 'store' : (faultOfStatus(error) ?? 'message');
-  const isWrapper = WRAPPERS.has(error.code) && error.cause !== undefined;
+  const isWrapper = WRAPPER_CODES.has(error.code) && error.cause !== undefined;
   return (isWrapper ? faultOf(error.cause) : faultOfCode(error.code)) ?? 'message';
 }
 
-const WRAPPERS: ReadonlySet<string> = new Set(['DEAD_LETTER_UNPUBLISHED']);
+const WRAPPER_CODES: ReadonlySet<string> = new Set(['DEAD_LETTER_UNPUBLISHED']);
 
 /**
  * Whether a failure uses one of the message's attempts. With `countRemoteFailures`, so does an HTTP, gRPC or network error
@@ -135,7 +135,7 @@ export function isOutage(error: unknown): boolean {
 
 /** Returns the code of one of the library's errors, the name of any other error, or the type of a thrown value. */
 export function codeOf(error: unknown): string {
-  return readable(error, () => {
+  return safeString(error, () => {
     if (error instanceof CodedError) return error.code;
     return error instanceof Error ? error.name : typeof error;
   });
@@ -143,21 +143,21 @@ export function codeOf(error: unknown): string {
 
 /** For logs and dead letters: the message of anything that was thrown, followed by its causes. Never throws. */
 export function textOf(error: unknown): string {
-  return readable(error, () => describeError(error));
+  return safeString(error, () => describeError(error));
 }
 
 /** Returns the stack trace of an unexpected error. The library's coded errors are logged without one. */
 export function stackOf(error: unknown): string | undefined {
   if (!(error instanceof Error) || error instanceof CodedError) return undefined;
-  const stack = readable(error, () => error.stack ?? '');
-  return stack === '' ? undefined : stack.slice(0, STACK_CHARACTERS);
+  const stack = safeString(error, () => error.stack ?? '');
+  return stack === '' ? undefined : stack.slice(0, MAX_STACK_CHARACTERS);
 }
 
 /** Keeps a log entry well below its limit of 256 KB: https://cloud.google.com/logging/quotas */
-const STACK_CHARACTERS = 8_000;
+const MAX_STACK_CHARACTERS = 8_000;
 
 /** A value that cannot be converted to a string must not prevent its message from being dead-lettered. */
-function readable(error: unknown, read: () => unknown): string {
+function safeString(error: unknown, read: () => unknown): string {
   try {
     return String(read());
   } catch {

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MongoServerError } from 'mongodb';
-import { translate } from '../tasks/cloud-tasks-errors.ts';
+import { translateError } from '../tasks/cloud-tasks-errors.ts';
 import { unavailable } from '../firestore/errors.ts';
 import {
   codeOf,
@@ -42,14 +42,14 @@ test('only gRPC statuses about the content are blamed on the message, for every 
     ['3 PUBLISH_REFUSED', '11 PUBLISH_REFUSED'],
   );
   assert.deepEqual(
-    blamed((error) => translate(error, 'q')),
+    blamed((error) => translateError(error, 'q')),
     ['3 TASK_REFUSED', '11 TASK_REFUSED'],
   );
   assert.deepEqual(blamed(unavailable), []);
 });
 
 test('a missing topic or queue is a transient deployment fault that uses no attempt', () => {
-  for (const error of [publishError(answered(5), 't'), translate(answered(5), 'q')]) {
+  for (const error of [publishError(answered(5), 't'), translateError(answered(5), 'q')]) {
     assert.ok(error instanceof TransientError, codeOf(error));
     assert.deepEqual([faultOf(error), countsAsAttempt(error)], ['deployment', false]);
   }

@@ -20,78 +20,80 @@ export type Fault =
   /** Another process is working on the message, or this process is shutting down. */
   | 'process';
 
-export type Verdict = Readonly<{ fault: Fault; code: string; text: string }>;
-type Verdicts = Readonly<Record<number, Verdict>>;
+export type Classification = Readonly<{ fault: Fault; code: string; text: string }>;
+type ClassificationsByStatus = Readonly<Record<number, Classification>>;
 
-const verdict = (fault: Fault, code: string, text: string): Verdict => ({ fault, code, text });
+const classification = (fault: Fault, code: string, text: string): Classification => ({ fault, code, text });
 
 /** By gRPC status: https://grpc.io/docs/guides/status-codes/ */
-const PUBSUB: Verdicts = {
+const PUBSUB: ClassificationsByStatus = {
   // A limit, a schema of the topic, a malformed name.
-  3: verdict('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
-  4: verdict('target', 'PUBLISH_TIMEOUT', 'the request timed out'),
+  3: classification('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
+  4: classification('target', 'PUBLISH_TIMEOUT', 'the request timed out'),
   // A topic is briefly missing while Terraform recreates it, and its messages must survive that.
-  5: verdict('deployment', 'TOPIC_NOT_FOUND', 'the topic does not exist'),
+  5: classification('deployment', 'TOPIC_NOT_FOUND', 'the topic does not exist'),
   // IAM changes take minutes to arrive everywhere (https://cloud.google.com/iam/docs/access-change-propagation).
-  7: verdict('deployment', 'PUBLISH_DENIED', 'the account may not publish'),
-  8: verdict('target', 'PUBLISH_QUOTA', 'over a quota'),
+  7: classification('deployment', 'PUBLISH_DENIED', 'the account may not publish'),
+  8: classification('target', 'PUBLISH_QUOTA', 'over a quota'),
   // For example, the topic's encryption key is disabled.
-  9: verdict('deployment', 'PUBLISH_PRECONDITION', 'the topic cannot take messages'),
-  11: verdict('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
-  12: verdict('deployment', 'PUBLISH_FAILED', 'is not served at this address'),
-  14: verdict('target', 'PUBSUB_UNAVAILABLE', 'not reachable'),
-  16: verdict('deployment', 'PUBLISH_DENIED', 'no valid credentials'),
+  9: classification('deployment', 'PUBLISH_PRECONDITION', 'the topic cannot take messages'),
+  11: classification('message', 'PUBLISH_REFUSED', 'the topic rejected the message'),
+  12: classification('deployment', 'PUBLISH_FAILED', 'is not served at this address'),
+  14: classification('target', 'PUBSUB_UNAVAILABLE', 'not reachable'),
+  16: classification('deployment', 'PUBLISH_DENIED', 'no valid credentials'),
 };
 
-const CLOUD_TASKS: Verdicts = {
+const CLOUD_TASKS: ClassificationsByStatus = {
   // The task is too large or malformed.
-  3: verdict('message', 'TASK_REFUSED', 'rejected the task'),
-  4: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'did not respond in time'),
-  5: verdict('deployment', 'TASK_QUEUE_MISSING', 'does not exist, or was created a moment ago'),
-  7: verdict(
+  3: classification('message', 'TASK_REFUSED', 'rejected the task'),
+  4: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'did not respond in time'),
+  5: classification('deployment', 'TASK_QUEUE_MISSING', 'does not exist, or was created a moment ago'),
+  7: classification(
     'deployment',
     'TASK_QUEUE_FORBIDDEN',
     'denied access (the service account needs roles/cloudtasks.enqueuer, and actAs for an OIDC token)',
   ),
-  8: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'is over its rate or quota'),
-  9: verdict(
+  8: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'is over its rate or quota'),
+  9: classification(
     'deployment',
     'TASK_QUEUE_NOT_READY',
     'cannot accept tasks (it is disabled, or the project has no App Engine application)',
   ),
-  11: verdict('message', 'TASK_REFUSED', 'rejected the task'),
-  12: verdict('deployment', 'TASK_QUEUE_NOT_READY', 'is not served at this address'),
-  14: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'is not reachable'),
-  16: verdict('deployment', 'TASK_QUEUE_FORBIDDEN', 'was called without valid credentials'),
+  11: classification('message', 'TASK_REFUSED', 'rejected the task'),
+  12: classification('deployment', 'TASK_QUEUE_NOT_READY', 'is not served at this address'),
+  14: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'is not reachable'),
+  16: classification('deployment', 'TASK_QUEUE_FORBIDDEN', 'was called without valid credentials'),
 };
 
-const unknownStore = (text: string): Verdict => verdict('store', 'STORE_UNAVAILABLE', text);
+const storeFault = (text: string): Classification => classification('store', 'STORE_UNAVAILABLE', text);
 
 /** Each text is a hint for the operator. No Firestore error is blamed on the message. */
-const FIRESTORE: Verdicts = {
-  3: unknownStore('invalid request'),
-  5: unknownStore('the database does not exist'),
-  7: unknownStore('permission denied: the service account needs roles/datastore.user'),
-  8: unknownStore('a quota is exhausted, or a key range is too busy'),
-  12: unknownStore('not implemented by this server'),
-  14: unknownStore('no connection'),
-  16: unknownStore('not authenticated; for the local stack, export FIRESTORE_EMULATOR_HOST'),
+const FIRESTORE: ClassificationsByStatus = {
+  3: storeFault('invalid request'),
+  5: storeFault('the database does not exist'),
+  7: storeFault('permission denied: the service account needs roles/datastore.user'),
+  8: storeFault('a quota is exhausted, or a key range is too busy'),
+  12: storeFault('not implemented by this server'),
+  14: storeFault('no connection'),
+  16: storeFault('not authenticated; for the local stack, export FIRESTORE_EMULATOR_HOST'),
 };
 
-export const VERDICTS = {
-  pubsub: { known: PUBSUB, otherwise: verdict('target', 'PUBLISH_FAILED', 'failed') },
-  cloudTasks: { known: CLOUD_TASKS, otherwise: verdict('target', 'TASK_QUEUE_UNAVAILABLE', 'failed') },
-  firestore: { known: FIRESTORE, otherwise: unknownStore('') },
-} as const satisfies Readonly<Record<string, Readonly<{ known: Verdicts; otherwise: Verdict }>>>;
+export const CLASSIFICATIONS = {
+  pubsub: { known: PUBSUB, otherwise: classification('target', 'PUBLISH_FAILED', 'failed') },
+  cloudTasks: { known: CLOUD_TASKS, otherwise: classification('target', 'TASK_QUEUE_UNAVAILABLE', 'failed') },
+  firestore: { known: FIRESTORE, otherwise: storeFault('') },
+} as const satisfies Readonly<
+  Record<string, Readonly<{ known: ClassificationsByStatus; otherwise: Classification }>>
+>;
 
 /** Classifies an error from one of Google's services. */
-export function verdictOf(service: keyof typeof VERDICTS, error: unknown): Verdict {
-  const { known, otherwise } = VERDICTS[service];
+export function classifyServiceError(service: keyof typeof CLASSIFICATIONS, error: unknown): Classification {
+  const { known, otherwise } = CLASSIFICATIONS[service];
   return known[statusOf(error)] ?? otherwise;
 }
 
 /** The library's codes that the tables above lack. Any code that is not listed is blamed on the message. */
-const OWN: Readonly<Record<string, Fault>> = {
+const LIBRARY_CODE_FAULTS: Readonly<Record<string, Fault>> = {
   DELIVERY_ABORTED: 'process',
   DELIVERY_STOPPED: 'process',
   FIRING_ELSEWHERE: 'process',
@@ -124,27 +126,27 @@ const OWN: Readonly<Record<string, Fault>> = {
   TRANSACTION_CONTENTION: 'store',
 };
 
-const OF_CODE: ReadonlyMap<string, Fault> = new Map([
-  ...Object.values(VERDICTS).flatMap(({ known, otherwise }) =>
+const FAULT_BY_CODE: ReadonlyMap<string, Fault> = new Map([
+  ...Object.values(CLASSIFICATIONS).flatMap(({ known, otherwise }) =>
     [...Object.values(known), otherwise].map(({ code, fault }): [string, Fault] => [code, fault]),
   ),
-  ...Object.entries(OWN),
+  ...Object.entries(LIBRARY_CODE_FAULTS),
   // This code also appears for status 12, but its usual meaning is an unknown failure of the target.
   ['PUBLISH_FAILED', 'target'],
 ]);
 
-export const faultOfCode = (code: string): Fault | undefined => OF_CODE.get(code);
+export const faultOfCode = (code: string): Fault | undefined => FAULT_BY_CODE.get(code);
 
 /**
  * Statuses from a handler's own client that the message cannot have caused. A timeout, a missing document or an
  * invalid argument may be caused by the message, so they are not listed.
  */
-const BY_STATUS: Readonly<Record<number, Fault>> = { 7: 'deployment', 14: 'target', 16: 'deployment' };
+const FAULT_BY_STATUS: Readonly<Record<number, Fault>> = { 7: 'deployment', 14: 'target', 16: 'deployment' };
 
 export function faultOfStatus(error: unknown): Fault | undefined {
   // MongoDB's error numbers overlap with both gRPC's and HTTP's.
   if (typeof error !== 'object' || error === null || isMongoError(error)) return undefined;
-  return BY_STATUS[isGrpcError(error) ? statusOf(error) : httpStatusOf(error)];
+  return FAULT_BY_STATUS[isGrpcError(error) ? statusOf(error) : httpStatusOf(error)];
 }
 
 /**
@@ -196,7 +198,7 @@ export function isDatabaseFault(thrown: unknown): boolean {
 }
 
 /** https://cloud.google.com/apis/design/errors#handling_errors; 502 comes from proxies in between. */
-const OF_HTTP: Readonly<Record<number, number>> = {
+const GRPC_STATUS_BY_HTTP: Readonly<Record<number, number>> = {
   400: 3,
   401: 16,
   403: 7,
@@ -213,7 +215,7 @@ const OF_HTTP: Readonly<Record<number, number>> = {
 };
 
 /** https://nodejs.org/api/errors.html#common-system-errors */
-const NETWORK: ReadonlySet<unknown> = new Set([
+const NETWORK_ERROR_CODES: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
   'ECONNREFUSED',
   'ECONNRESET',
@@ -225,9 +227,13 @@ const NETWORK: ReadonlySet<unknown> = new Set([
 ]);
 
 /** What Node's `fetch` reports where `node:http` reports ECONNRESET or ETIMEDOUT. */
-const FETCH_NETWORK: ReadonlySet<unknown> = new Set(['UND_ERR_SOCKET', 'UND_ERR_CONNECT_TIMEOUT']);
+const FETCH_NETWORK_ERROR_CODES: ReadonlySet<unknown> = new Set([
+  'UND_ERR_SOCKET',
+  'UND_ERR_CONNECT_TIMEOUT',
+]);
 
-export const isFetchNetworkError = (error: unknown): boolean => FETCH_NETWORK.has(propertyOf(error, 'code'));
+export const isFetchNetworkError = (error: unknown): boolean =>
+  FETCH_NETWORK_ERROR_CODES.has(propertyOf(error, 'code'));
 
 /**
  * The gRPC status of an error from one of Google's clients, or NaN if it has none. Their REST fallback and authentication
@@ -240,11 +246,11 @@ export function statusOf(error: unknown): number {
 
 /** The gRPC status that corresponds to an HTTP status or a network error, or NaN. */
 function httpStatusOf(error: unknown): number {
-  const inResponse = propertyOf(propertyOf(error, 'response'), 'status');
-  for (const candidate of [propertyOf(error, 'code'), propertyOf(error, 'status'), inResponse]) {
-    if (NETWORK.has(candidate)) return 14;
+  const responseStatus = propertyOf(propertyOf(error, 'response'), 'status');
+  for (const candidate of [propertyOf(error, 'code'), propertyOf(error, 'status'), responseStatus]) {
+    if (NETWORK_ERROR_CODES.has(candidate)) return 14;
     const number = typeof candidate === 'string' && /^\d{3}$/.test(candidate) ? Number(candidate) : candidate;
-    const mapped = typeof number === 'number' ? OF_HTTP[number] : undefined;
+    const mapped = typeof number === 'number' ? GRPC_STATUS_BY_HTTP[number] : undefined;
     if (mapped !== undefined) return mapped;
   }
   return NaN;

@@ -3,7 +3,7 @@
  * differ. The result is evenly distributed and valid as a Firestore document ID and as a task name.
  */
 import { createHash, hash } from 'node:crypto';
-import { refused } from './errors.ts';
+import { optionError } from './errors.ts';
 
 /** Up to this size, concatenating the parts is faster than a streaming hash. */
 const ONE_SHOT_BYTES = 4_096;
@@ -27,7 +27,7 @@ export function hashOf(...parts: readonly (string | Uint8Array)[]): string {
  * identifierHash('order-17'); // Search your logs for this value.
  */
 export function identifierHash(identifier: string): string {
-  if (typeof identifier !== 'string') throw refused('identifier', identifier, 'a string');
+  if (typeof identifier !== 'string') throw optionError('identifier', identifier, 'a string');
   return `#${hash('sha256', identifier, 'hex').slice(0, 12)}`;
 }
 
@@ -36,12 +36,12 @@ function hashOfBytes(parts: readonly (string | Uint8Array)[]): string {
   let length = 0;
   for (const part of parts) {
     const bytes = typeof part === 'string' ? Buffer.from(part, 'utf8') : part;
-    const head = Buffer.from(`${bytes.length}:`, 'latin1');
-    pieces.push(head, bytes);
-    length += head.length + bytes.length;
+    const lengthPrefix = Buffer.from(`${bytes.length}:`, 'latin1');
+    pieces.push(lengthPrefix, bytes);
+    length += lengthPrefix.length + bytes.length;
   }
   if (length <= ONE_SHOT_BYTES) return hash('sha256', Buffer.concat(pieces, length), 'base64url');
-  const whole = createHash('sha256');
-  for (const piece of pieces) whole.update(piece);
-  return whole.digest('base64url');
+  const hasher = createHash('sha256');
+  for (const piece of pieces) hasher.update(piece);
+  return hasher.digest('base64url');
 }

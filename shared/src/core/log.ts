@@ -45,12 +45,12 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
   callable('write', write);
   checkOptions<JsonLogOptions>(options, { projectId: text, labels: isObject, debug: flag });
   const { projectId, labels, debug = false } = options;
-  const constant = labels === undefined ? {} : { 'logging.googleapis.com/labels': labels };
-  const at =
+  const labelFields = labels === undefined ? {} : { 'logging.googleapis.com/labels': labels };
+  const writerFor =
     (severity: string) =>
     (message: string, fields: LogFields = {}): void => {
-      const { traceId, spanId, traceSampled, ...others } = fields;
-      const traced =
+      const { traceId, spanId, traceSampled, ...otherFields } = fields;
+      const traceFields =
         traceId === undefined
           ? {}
           : {
@@ -60,46 +60,52 @@ export function jsonLog(write: (line: string) => void, options: JsonLogOptions =
               'logging.googleapis.com/trace_sampled': traceSampled,
             };
       try {
-        write(escapeControls(JSON.stringify({ severity, message, ...others, ...traced, ...constant })));
+        write(
+          escapeControls(
+            JSON.stringify({ severity, message, ...otherFields, ...traceFields, ...labelFields }),
+          ),
+        );
       } catch {
         // The pipe is closed, or a value cannot be serialized. Logging must not fail a message.
       }
     };
-  const log = { info: at('INFO'), warn: at('WARNING'), error: at('ERROR') };
-  return withoutIdentifiers(debug ? { ...log, debug: at('DEBUG') } : log);
+  const log = { info: writerFor('INFO'), warn: writerFor('WARNING'), error: writerFor('ERROR') };
+  return withoutIdentifiers(debug ? { ...log, debug: writerFor('DEBUG') } : log);
 }
 
 const IDENTIFIERS = ['dedupId', 'scheduleKey', 'sequenceKey', 'orderingKey'] as const;
-const HASHED = /^#[0-9a-f]{12}$/;
+const HASH_PATTERN = /^#[0-9a-f]{12}$/;
 
 /** Wraps a log so that publishers' identifiers are hashed, except in DEBUG lines. */
 export function withoutIdentifiers(log: Log): Log {
   return {
     ...(log.debug !== undefined && { debug: (message, fields) => log.debug?.(message, fields) }),
-    info: (message, fields) => log.info(message, hashed(fields)),
-    warn: (message, fields) => log.warn(message, hashed(fields)),
-    error: (message, fields) => log.error(message, hashed(fields)),
+    info: (message, fields) => log.info(message, hashIdentifiers(fields)),
+    warn: (message, fields) => log.warn(message, hashIdentifiers(fields)),
+    error: (message, fields) => log.error(message, hashIdentifiers(fields)),
   };
 }
 
-function hashed(fields: LogFields | undefined): LogFields | undefined {
+function hashIdentifiers(fields: LogFields | undefined): LogFields | undefined {
   if (fields === undefined) return undefined;
-  const changed: Record<string, string> = {};
+  const hashedFields: Record<string, string> = {};
   for (const name of IDENTIFIERS) {
     const value = fields[name];
-    if (typeof value === 'string' && !HASHED.test(value)) changed[name] = identifierHash(value);
+    if (typeof value === 'string' && !HASH_PATTERN.test(value)) hashedFields[name] = identifierHash(value);
   }
-  return { ...fields, ...changed };
+  return { ...fields, ...hashedFields };
 }
 
 /** Wraps a log so that every line has `fields`. A line's own fields take precedence. */
 export function withFields(log: Log, fields: LogFields): Log {
-  const added = (own: LogFields = {}): LogFields => ({ ...fields, ...own });
+  const mergeFields = (lineFields: LogFields = {}): LogFields => ({ ...fields, ...lineFields });
   return {
-    ...(log.debug !== undefined && { debug: (message, own) => log.debug?.(message, added(own)) }),
-    info: (message, own) => log.info(message, added(own)),
-    warn: (message, own) => log.warn(message, added(own)),
-    error: (message, own) => log.error(message, added(own)),
+    ...(log.debug !== undefined && {
+      debug: (message, lineFields) => log.debug?.(message, mergeFields(lineFields)),
+    }),
+    info: (message, lineFields) => log.info(message, mergeFields(lineFields)),
+    warn: (message, lineFields) => log.warn(message, mergeFields(lineFields)),
+    error: (message, lineFields) => log.error(message, mergeFields(lineFields)),
   };
 }
 

@@ -7,9 +7,9 @@ const MIB = 1_048_576;
  * several copies: raw, as a string, decoded and in outgoing requests. `npm run bench -- memory` measures both.
  */
 const BASE_BYTES = 160 * MIB;
-const FACTOR = 5;
+const MEMORY_PER_BODY_BYTE = 5;
 /** A message of 10 MB in base64, with its attributes. */
-const LARGEST_BYTES = 14 * MIB;
+const MAX_BODY_BYTES = 14 * MIB;
 
 /**
  * Returns a safe `limit` for `bytesInFlight` in a process with `memoryBytes` of memory. The result is (memory - 160
@@ -21,5 +21,5 @@ const LARGEST_BYTES = 14 * MIB;
  */
 export function bytesFor(memoryBytes: number): number {
   number('memoryBytes', memoryBytes);
-  return Math.max(LARGEST_BYTES, Math.floor((memoryBytes - BASE_BYTES) / FACTOR));
+  return Math.max(MAX_BODY_BYTES, Math.floor((memoryBytes - BASE_BYTES) / MEMORY_PER_BODY_BYTE));
 }

@@ -59,7 +59,7 @@ export function messageBytes(message: Pick<OutgoingMessage, 'data' | 'attributes
 }
 
 /** Whether the message is within the limits on attribute count and total size. */
-export const hasRoom = (message: OutgoingMessage, maxBytes: number): boolean =>
+export const fitsLimits = (message: OutgoingMessage, maxBytes: number): boolean =>
   Object.keys(message.attributes).length <= LIMITS.attributes && messageBytes(message) <= maxBytes;
 
 /**
@@ -76,24 +76,27 @@ function sizeOf({ data, attributes }: Pick<OutgoingMessage, 'data' | 'attributes
 export function checkTypes(message: OutgoingMessage): void {
   const given: unknown = message;
   if (typeof given !== 'object' || given === null) {
-    throw invalid(
+    throw permanentError(
       'INVALID_MESSAGE',
       `The message is of type ${typeName(given)}. Expected: an object with topic, data and attributes.`,
     );
   }
   if (!(message.data instanceof Uint8Array)) {
-    throw invalid(
+    throw permanentError(
       'INVALID_MESSAGE',
       `data is of type ${typeName(message.data)}. Expected: a Buffer or Uint8Array.`,
     );
   }
   if (typeof message.topic !== 'string' || message.topic === '') {
-    throw invalid('INVALID_MESSAGE', `topic is ${JSON.stringify(message.topic)}. Expected: a topic name.`);
+    throw permanentError(
+      'INVALID_MESSAGE',
+      `topic is ${JSON.stringify(message.topic)}. Expected: a topic name.`,
+    );
   }
   const attributes: unknown = message.attributes;
   // A Map would look empty to spread syntax and to Object.entries.
   if (typeof attributes !== 'object' || attributes === null || Symbol.iterator in attributes) {
-    throw invalid(
+    throw permanentError(
       'INVALID_ATTRIBUTE',
       `attributes is of type ${typeName(attributes)}. Expected: a plain object.`,
     );
@@ -112,64 +115,71 @@ export function checkOutgoing(message: OutgoingMessage, maxBytes: number = LIMIT
   checkTypes(message);
   const entries = Object.entries(message.attributes);
   if (message.data.length === 0 && entries.length === 0) {
-    throw invalid(
+    throw permanentError(
       'EMPTY_MESSAGE',
       'The message has neither data nor attributes. Pub/Sub requires at least one of them.',
     );
   }
   if (entries.length > LIMITS.attributes) {
-    throw tooLarge(`The message has ${entries.length} attributes`, `${LIMITS.attributes}`);
+    throw limitExceededError(`The message has ${entries.length} attributes`, `${LIMITS.attributes}`);
   }
   for (const [key, value] of entries) checkAttribute(key, value);
   const orderingKey: unknown = message.orderingKey ?? '';
   if (typeof orderingKey !== 'string' || !isWellFormed(orderingKey)) {
-    throw invalid('INVALID_MESSAGE', 'orderingKey is not a well-formed string.');
+    throw permanentError('INVALID_MESSAGE', 'orderingKey is not a well-formed string.');
   }
   if (byteLength(orderingKey) > LIMITS.orderingKeyBytes) {
-    throw tooLarge(`orderingKey has ${byteLength(orderingKey)} bytes`, `${LIMITS.orderingKeyBytes} bytes`);
+    throw limitExceededError(
+      `orderingKey has ${byteLength(orderingKey)} bytes`,
+      `${LIMITS.orderingKeyBytes} bytes`,
+    );
   }
   const size = sizeOf(message);
-  if (size > maxBytes) throw tooLarge(`The data and attributes have ${size} bytes`, `${maxBytes} bytes`);
+  if (size > maxBytes)
+    throw limitExceededError(`The data and attributes have ${size} bytes`, `${maxBytes} bytes`);
 }
 
 function checkText(key: string, value: unknown): void {
   if (typeof value === 'string') return;
-  throw invalid(
+  throw permanentError(
     'INVALID_ATTRIBUTE',
-    `The value of attribute ${shown(key)} is of type ${typeName(value)}. Expected: a string.`,
+    `The value of attribute ${quoteKey(key)} is of type ${typeName(value)}. Expected: a string.`,
   );
 }
 
 function checkAttribute(key: string, value: string): void {
-  const name = shown(key);
+  const name = quoteKey(key);
   if (key === '')
-    throw invalid('INVALID_ATTRIBUTE', 'An attribute has an empty key. Expected: 1 to 256 bytes.');
+    throw permanentError('INVALID_ATTRIBUTE', 'An attribute has an empty key. Expected: 1 to 256 bytes.');
   if (isReserved(key)) {
-    throw invalid(
+    throw permanentError(
       'RESERVED_ATTRIBUTE',
       `Attribute ${name} begins with "goog", which Pub/Sub reserves. Rename the attribute.`,
     );
   }
   if (!isWellFormed(key) || !isWellFormed(value)) {
-    throw invalid(
+    throw permanentError(
       'INVALID_ATTRIBUTE',
       `Attribute ${name} contains half a surrogate pair. Expected: well-formed Unicode.`,
     );
   }
   if (byteLength(key) > LIMITS.attributeKeyBytes) {
-    throw tooLarge(`Attribute key ${name} has ${byteLength(key)} bytes`, `${LIMITS.attributeKeyBytes} bytes`);
+    throw limitExceededError(
+      `Attribute key ${name} has ${byteLength(key)} bytes`,
+      `${LIMITS.attributeKeyBytes} bytes`,
+    );
   }
   if (byteLength(value) > LIMITS.attributeValueBytes) {
-    throw tooLarge(
+    throw limitExceededError(
       `The value of attribute ${name} has ${byteLength(value)} bytes`,
       `${LIMITS.attributeValueBytes} bytes`,
     );
   }
 }
 
-const shown = (key: string): string => JSON.stringify(key.length > 80 ? `${key.slice(0, 80)}…` : key);
+const quoteKey = (key: string): string => JSON.stringify(key.length > 80 ? `${key.slice(0, 80)}…` : key);
 const typeName = (value: unknown): string => (value === null ? 'null' : typeof value);
 const isWellFormed = (text: string): boolean => text.isWellFormed();
-const invalid = (code: string, message: string): PermanentError => new PermanentError(code, message);
-const tooLarge = (what: string, limit: string): PermanentError =>
-  new PermanentError('LIMIT_EXCEEDED', `${what}. The limit is ${limit}.`);
+const permanentError = (code: string, message: string): PermanentError => new PermanentError(code, message);
+const limitExceededError = (problem: string, limit: string): PermanentError =>
+  new PermanentError('LIMIT_EXCEEDED', `${problem}. The limit is ${limit}.`);

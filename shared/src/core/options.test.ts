@@ -15,9 +15,9 @@ import {
   objectOf,
   signal,
   text,
-  whole,
+  integer,
 } from './options.ts';
-import { shownValue } from './shown-value.ts';
+import { formatValue } from './shown-value.ts';
 
 type Options = Readonly<{
   lease?: string;
@@ -27,7 +27,7 @@ type Options = Readonly<{
 }>;
 const SHAPE: Shape<Required<Options>> = {
   lease: duration,
-  tries: whole(1),
+  tries: integer(1),
   retry: objectOf<Readonly<{ min: string }>>({ min: duration }),
   topic: required(text),
 };
@@ -82,7 +82,7 @@ test('each option check accepts its own type and rejects the other types', () =>
     [flag, false],
     [text, 'x'],
     [oneOf('a', 'b'), 'b'],
-    [whole(0, 5), 5],
+    [integer(0, 5), 5],
     [bytes, Buffer.alloc(0)],
     [signal, aborting],
     [listOf(text), ['a']],
@@ -99,7 +99,7 @@ test('each option check accepts its own type and rejects the other types', () =>
       });
     }
   }
-  assert.throws(() => whole(0, 5)('x', 6), { message: 'x is 6. Expected: an integer from 0 to 5.' });
+  assert.throws(() => integer(0, 5)('x', 6), { message: 'x is 6. Expected: an integer from 0 to 5.' });
   assert.throws(() => listOf(text)('x', ['a', 1]), { message: 'x[1] is 1. Expected: a non-empty string.' });
 });
 
@@ -120,7 +120,7 @@ test("a value in an error message is shortened, and an object's contents are nev
     new Client(),
     Object.create(null),
   ];
-  assert.deepEqual(shown.map(shownValue), [
+  assert.deepEqual(shown.map(formatValue), [
     'undefined',
     'null',
     '5',
@@ -133,5 +133,5 @@ test("a value in an error message is shortened, and an object's contents are nev
     'an instance of Client',
     'an object',
   ]);
-  assert.equal(shownValue('x'.repeat(100)), `"${'x'.repeat(60)}…"`);
+  assert.equal(formatValue('x'.repeat(100)), `"${'x'.repeat(60)}…"`);
 });

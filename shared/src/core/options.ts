@@ -7,8 +7,8 @@
  */
 import { nearest } from '../input/nearest.ts';
 import { type Duration, toMilliseconds } from './duration.ts';
-import { type ConfigError, invalidOption, refused, refusedAs } from './errors.ts';
-import { propertyOf, shownValue } from './shown-value.ts';
+import { type ConfigError, invalidOption, optionError, describedOptionError } from './errors.ts';
+import { propertyOf, formatValue } from './shown-value.ts';
 
 export { nearest };
 
@@ -28,34 +28,40 @@ export function checkOptions<Options extends object>(
   path = '',
 ): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    throw refused(path === '' ? 'options' : path, options, `an object with ${Object.keys(shape).join(', ')}`);
+    throw optionError(
+      path === '' ? 'options' : path,
+      options,
+      `an object with ${Object.keys(shape).join(', ')}`,
+    );
   }
   const checks: Readonly<Record<string, Check>> = shape;
-  const at = (name: string): string => (path === '' ? name : `${path}.${name}`);
+  const pathOf = (name: string): string => (path === '' ? name : `${path}.${name}`);
   for (const name of Object.keys(options)) {
-    if (!Object.hasOwn(checks, name)) throw unknownName(at(name), name, Object.keys(checks));
+    if (!Object.hasOwn(checks, name)) throw unknownOptionError(pathOf(name), name, Object.keys(checks));
   }
   for (const [name, check] of Object.entries(checks)) {
     const value: unknown = Reflect.get(options, name);
-    if (value !== undefined || needed.has(check)) check(at(name), value);
+    if (value !== undefined || requiredChecks.has(check)) check(pathOf(name), value);
   }
 }
 
-const unknownName = (path: string, name: string, known: readonly string[]): ConfigError => {
-  const near = nearest(name, known);
+const unknownOptionError = (path: string, name: string, knownNames: readonly string[]): ConfigError => {
+  const closestName = nearest(name, knownNames);
   const hint =
-    near === undefined ? `Known options: ${known.join(', ') || 'none'}.` : `Did you mean "${near}"?`;
-  const option = { path, value: 'not a known option', accepted: near ?? known.join(', ') };
+    closestName === undefined
+      ? `Known options: ${knownNames.join(', ') || 'none'}.`
+      : `Did you mean "${closestName}"?`;
+  const option = { path, value: 'not a known option', accepted: closestName ?? knownNames.join(', ') };
   return invalidOption(`Unknown option ${JSON.stringify(path)}. ${hint}`, option);
 };
 
-const needed = new WeakSet<Check>();
+const requiredChecks = new WeakSet<Check>();
 
 /** Makes an option mandatory. */
 export function required(check: Check): Check {
-  const own: Check = (path, value) => check(path, value);
-  needed.add(own);
-  return own;
+  const requiredCheck: Check = (path, value) => check(path, value);
+  requiredChecks.add(requiredCheck);
+  return requiredCheck;
 }
 
 export const anything: Check = () => undefined;
@@ -63,30 +69,30 @@ export const anything: Check = () => undefined;
 export const duration: Check = (path, value) => void toMilliseconds(value as string, path);
 /** A duration within inclusive limits. Timeouts use a minimum of `1ms`, because nothing can finish in zero time. */
 export const durationFrom =
-  (least: Duration, most?: Duration): Check =>
+  (minimum: Duration, maximum?: Duration): Check =>
   (path, value) => {
     const milliseconds = toMilliseconds(value as string, path);
-    if (milliseconds < toMilliseconds(least)) throw refused(path, value, `at least ${least}`);
-    if (most !== undefined && milliseconds > toMilliseconds(most))
-      throw refused(path, value, `at most ${most}`);
+    if (milliseconds < toMilliseconds(minimum)) throw optionError(path, value, `at least ${minimum}`);
+    if (maximum !== undefined && milliseconds > toMilliseconds(maximum))
+      throw optionError(path, value, `at most ${maximum}`);
   };
 export const text: Check = (path, value) => {
-  if (typeof value !== 'string' || value === '') throw refused(path, value, 'a non-empty string');
+  if (typeof value !== 'string' || value === '') throw optionError(path, value, 'a non-empty string');
 };
 /** A string that may be empty. The caller validates its content. */
 export const anyText: Check = (path, value) => {
-  if (typeof value !== 'string') throw refused(path, value, 'a string');
+  if (typeof value !== 'string') throw optionError(path, value, 'a string');
 };
 /** A retention period. It is capped because store timestamps end in the year 9999. */
-export const keptFor = (least: Duration): Check => durationFrom(least, '36500d');
+export const retentionFrom = (minimum: Duration): Check => durationFrom(minimum, '36500d');
 /** The name of a consumer or a source. Lone surrogates all encode to the same bytes, so two names could collide. */
 export const name: Check = (path, value) => {
   if (typeof value !== 'string' || value === '' || !value.isWellFormed())
-    throw refused(path, value, 'a non-empty string of well-formed Unicode');
+    throw optionError(path, value, 'a non-empty string of well-formed Unicode');
 };
 export const fullTopic: Check = (path, value) => {
   if (typeof value !== 'string' || !FULL_TOPIC.test(value))
-    throw refused(path, value, 'projects/PROJECT/topics/TOPIC');
+    throw optionError(path, value, 'projects/PROJECT/topics/TOPIC');
 };
 const FULL_TOPIC = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
 /** A host name, an IPv4 address, or an IPv6 address in brackets; then the port. */
@@ -94,44 +100,44 @@ export const address: Check = (path, value) => void hostAndPort(path, value);
 export function hostAndPort(path: string, value: unknown): Readonly<{ host: string; port: number }> {
   const [, host, port] = (typeof value === 'string' && HOST_AND_PORT.exec(value)) || [];
   if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return { host, port: Number(port) };
-  throw refused(path, value, 'host:port, for example 127.0.0.1:8085 or [::1]:8085');
+  throw optionError(path, value, 'host:port, for example 127.0.0.1:8085 or [::1]:8085');
 }
 const HOST_AND_PORT = /^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9][A-Za-z0-9._-]{0,252}):(\d{1,5})$/;
 export const flag: Check = (path, value) => {
-  if (typeof value !== 'boolean') throw refused(path, value, 'true or false');
+  if (typeof value !== 'boolean') throw optionError(path, value, 'true or false');
 };
 export const callable: Check = (path, value) => {
-  if (typeof value !== 'function') throw refused(path, value, 'a function');
+  if (typeof value !== 'function') throw optionError(path, value, 'a function');
 };
 export const number: Check = (path, value) => {
-  if (typeof value !== 'number' || Number.isNaN(value)) throw refused(path, value, 'a number');
+  if (typeof value !== 'number' || Number.isNaN(value)) throw optionError(path, value, 'a number');
 };
 export const isObject: Check = (path, value) => {
-  if (typeof value !== 'object' || value === null) throw refused(path, value, 'an object');
+  if (typeof value !== 'object' || value === null) throw optionError(path, value, 'an object');
 };
 export const bytes: Check = (path, value) => {
-  if (!(value instanceof Uint8Array)) throw refused(path, value, 'a Buffer or a Uint8Array');
+  if (!(value instanceof Uint8Array)) throw optionError(path, value, 'a Buffer or a Uint8Array');
 };
 export const signal: Check = (path, value) => {
-  if (!(value instanceof AbortSignal)) throw refused(path, value, 'an AbortSignal');
+  if (!(value instanceof AbortSignal)) throw optionError(path, value, 'an AbortSignal');
 };
-export const whole =
+export const integer =
   (from: number, to = Number.MAX_SAFE_INTEGER): Check =>
   (path, value) => {
     if (Number.isSafeInteger(value) && Number(value) >= from && Number(value) <= to) return;
     const range = to === Number.MAX_SAFE_INTEGER ? `of ${from} or more` : `from ${from} to ${to}`;
-    throw refused(path, value, `an integer ${range}`);
+    throw optionError(path, value, `an integer ${range}`);
   };
 export const oneOf =
   (...accepted: readonly string[]): Check =>
   (path, value) => {
     if (typeof value !== 'string' || !accepted.includes(value))
-      throw refused(path, value, `${accepted.length > 1 ? 'one of ' : ''}${accepted.join(', ')}`);
+      throw optionError(path, value, `${accepted.length > 1 ? 'one of ' : ''}${accepted.join(', ')}`);
   };
 export const listOf =
-  (check: Check, what = 'an array'): Check =>
+  (check: Check, description = 'an array'): Check =>
   (path, value) => {
-    if (!Array.isArray(value)) throw refused(path, value, what);
+    if (!Array.isArray(value)) throw optionError(path, value, description);
     for (const [index, item] of value.entries()) check(`${path}[${index}]`, item);
   };
 export const objectOf =
@@ -140,12 +146,12 @@ export const objectOf =
     checkOptions<Options>(value, shape, path);
 
 /** Like `objectOf`, but ignores unknown names. Use it for data that a newer version may have written. */
-export const atLeast =
+export const looseObjectOf =
   <Options extends object>(shape: Shape<Required<Options>>): Check =>
   (path, value) => {
     const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-    const known = isMap && Object.entries(value).filter(([name]) => Object.hasOwn(shape, name));
-    checkOptions<Options>(known ? Object.fromEntries(known) : value, shape, path);
+    const knownEntries = isMap && Object.entries(value).filter(([name]) => Object.hasOwn(shape, name));
+    checkOptions<Options>(knownEntries ? Object.fromEntries(knownEntries) : value, shape, path);
   };
 
 /** An object whose names are free and whose values all pass `check`. */
@@ -157,7 +163,7 @@ export const recordOf =
   };
 
 /** An object with at least these properties, such as an earlier result that the caller passes back. */
-export const holding =
+export const withProperties =
   (checks: Readonly<Record<string, Check>>): Check =>
   (path, value) => {
     isObject(path, value);
@@ -176,42 +182,46 @@ export const RETRY_SHAPE: Shape<Required<RetryPauses>> = {
   max: durationFrom('1ms'),
 };
 /** Returns the backoff limits in milliseconds. Throws ConfigError if `max` is less than `min`. */
-export function retryPauses(
+export function resolveBackoff(
   { min, max }: RetryPauses = {},
-  standardMin: Duration,
-  standardMax: Duration,
+  defaultMin: Duration,
+  defaultMax: Duration,
   path = '',
 ): Readonly<{ minMs: number; maxMs: number }> {
-  const of = path === '' ? '' : `${path}.`;
+  const pathPrefix = path === '' ? '' : `${path}.`;
   checkAtMost(
-    { path: `${of}retry.min`, given: min, standard: standardMin },
-    { path: `${of}retry.max`, given: max, standard: standardMax },
+    { path: `${pathPrefix}retry.min`, given: min, standard: defaultMin },
+    { path: `${pathPrefix}retry.max`, given: max, standard: defaultMax },
   );
-  return { minMs: toMilliseconds(min ?? standardMin), maxMs: toMilliseconds(max ?? standardMax) };
+  return { minMs: toMilliseconds(min ?? defaultMin), maxMs: toMilliseconds(max ?? defaultMax) };
 }
 
 /** A duration option and its default. */
-type Length = Readonly<{ path: string; given: Duration | undefined; standard: Duration }>;
+type DurationOption = Readonly<{ path: string; given: Duration | undefined; standard: Duration }>;
 
 /**
  * Throws ConfigError if the first duration exceeds the second. `checkBelow` also rejects equal durations. The error
  * names the option that the caller set, or the first option if both are set.
  */
-export const checkAtMost = (small: Length, large: Length, because?: string): void =>
+export const checkAtMost = (small: DurationOption, large: DurationOption, because?: string): void =>
   checkFit(small, large, false, because);
-export const checkBelow = (small: Length, large: Length, because?: string): void =>
+export const checkBelow = (small: DurationOption, large: DurationOption, because?: string): void =>
   checkFit(small, large, true, because);
 
-function checkFit(small: Length, large: Length, isBelow: boolean, because = ''): void {
+function checkFit(small: DurationOption, large: DurationOption, isBelow: boolean, because = ''): void {
   const [low, high] = [small.given ?? small.standard, large.given ?? large.standard];
   const [lowMs, highMs] = [toMilliseconds(low, small.path), toMilliseconds(high, large.path)];
   if (isBelow ? lowMs < highMs : lowMs <= highMs) return;
   const reason = because === '' ? '' : `, because ${because}`;
   if (small.given === undefined && large.given !== undefined) {
-    const word = isBelow ? 'more than' : 'at least';
-    throw refused(large.path, high, `${word} ${small.path} ("${low}")${reason}`);
+    const comparison = isBelow ? 'more than' : 'at least';
+    throw optionError(large.path, high, `${comparison} ${small.path} ("${low}")${reason}`);
   }
-  throw refused(small.path, low, `${isBelow ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`);
+  throw optionError(
+    small.path,
+    low,
+    `${isBelow ? 'less than' : 'at most'} ${large.path} ("${high}")${reason}`,
+  );
 }
 
 /** An object with these methods. `example` tells the user how to create one. */
@@ -221,14 +231,14 @@ export const port =
     const missing = methods.find((method) => typeof propertyOf(value, method) !== 'function');
     if (missing === undefined) return;
     if (typeof value !== 'object' || value === null || value instanceof Promise)
-      throw refused(path, value, example);
-    throw refusedAs(path, `${shownValue(value)}, which has no "${missing}" method`, example);
+      throw optionError(path, value, example);
+    throw describedOptionError(path, `${formatValue(value)}, which has no "${missing}" method`, example);
   };
 
 export const clock = port(['now', 'monotonic', 'after'], 'a clock, for example systemClock()');
 export const log = port(['info', 'warn', 'error'], 'a log, for example jsonLog(console.log)');
 /** A context from `contextFor`. */
-export const sweepContext = holding({ consumer: text, deadline: number, signal, log });
+export const sweepContext = withProperties({ consumer: text, deadline: number, signal, log });
 export const publisher = port(['publish'], 'a publisher, for example pubsubPublisher(pubsub)');
 export const taskQueue = port(['create'], 'a task queue, for example cloudTasksQueue(client, options)');
 export const payloads = port(

@@ -3,7 +3,7 @@
  * two.
  */
 import { type Duration, parseDuration } from './duration.ts';
-import { PermanentError, TransientError, refused } from './errors.ts';
+import { PermanentError, TransientError, optionError } from './errors.ts';
 import type { OutgoingMessage } from './message.ts';
 
 /** Why a message was acknowledged: `handled` if the handler ran, or the reason why a middleware did not run it. */
@@ -37,8 +37,8 @@ const REASONS: readonly string[] = [
  * const forwarded = ack('handled', [{ topic: 'out', data: Buffer.from('x'), attributes: {} }]);
  */
 export function ack(reason: AckReason = 'handled', publish: readonly OutgoingMessage[] = []): Outcome {
-  if (!REASONS.includes(reason)) throw refused('reason', reason, `one of ${REASONS.join(', ')}`);
-  if (!Array.isArray(publish)) throw refused('publish', publish, 'an array of messages');
+  if (!REASONS.includes(reason)) throw optionError('reason', reason, `one of ${REASONS.join(', ')}`);
+  if (!Array.isArray(publish)) throw optionError('publish', publish, 'an array of messages');
   return publish.length === 0 ? { kind: 'ack', reason } : { kind: 'ack', reason, publish };
 }
 
@@ -71,14 +71,14 @@ export const isOutcome = (value: unknown): value is Outcome =>
   typeof value === 'object' && value !== null && 'kind' in value && KINDS.has(value.kind);
 
 /** The retry delay that an outcome asks for, in milliseconds. An invalid duration counts as 0. */
-export function askedPauseMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number {
+export function requestedDelayMs(outcome: Exclude<Outcome, { kind: 'ack' }>): number {
   // An invalid duration must not prevent the failure from being stored.
   const after = outcome.kind === 'retry' ? (parseDuration(outcome.after) ?? 0) : 0;
-  return Math.max(after, askedPauseOf(outcome.error));
+  return Math.max(after, requestedDelayOfError(outcome.error));
 }
 
 /** The retry delay that an error asks for with `retryAfterMs`, rounded up to whole milliseconds. */
-export const askedPauseOf = (error: unknown): number => {
-  const wanted = error instanceof TransientError ? (error.retryAfterMs ?? 0) : 0;
-  return Number.isNaN(wanted) ? 0 : Math.ceil(wanted);
+export const requestedDelayOfError = (error: unknown): number => {
+  const requestedMs = error instanceof TransientError ? (error.retryAfterMs ?? 0) : 0;
+  return Number.isNaN(requestedMs) ? 0 : Math.ceil(requestedMs);
 };

@@ -1,19 +1,21 @@
 /** Formats any JavaScript value for an error message. */
 
-const SHOWN_CHARACTERS = 60;
+const MAX_DISPLAYED_CHARACTERS = 60;
 
 /** Describes a value briefly. It never shows an object's contents, because a client holds credentials. */
-export function shownValue(value: unknown): string {
+export function formatValue(value: unknown): string {
   if (typeof value === 'string') {
-    return JSON.stringify(value.length > SHOWN_CHARACTERS ? `${value.slice(0, SHOWN_CHARACTERS)}…` : value);
+    return JSON.stringify(
+      value.length > MAX_DISPLAYED_CHARACTERS ? `${value.slice(0, MAX_DISPLAYED_CHARACTERS)}…` : value,
+    );
   }
   if (value === null || ['undefined', 'number', 'boolean'].includes(typeof value)) return String(value);
   if (value instanceof Promise) return 'a promise (is an await missing?)';
   if (Array.isArray(value)) return `an array of length ${value.length}`;
   if (typeof value !== 'object') return `a ${typeof value}`;
-  const made: unknown = propertyOf(propertyOf(value, 'constructor'), 'name');
-  return typeof made === 'string' && made !== '' && made !== 'Object'
-    ? `an instance of ${made}`
+  const className: unknown = propertyOf(propertyOf(value, 'constructor'), 'name');
+  return typeof className === 'string' && className !== '' && className !== 'Object'
+    ? `an instance of ${className}`
     : 'an object';
 }
 
@@ -27,6 +29,6 @@ export const escapeControls = (text: string): string =>
 
 /** Reads a property. Returns undefined if the value is not an object or a function. */
 export function propertyOf(value: unknown, name: string): unknown {
-  const isHolder = (typeof value === 'object' && value !== null) || typeof value === 'function';
-  return isHolder ? Reflect.get(value, name) : undefined;
+  const canHaveProperties = (typeof value === 'object' && value !== null) || typeof value === 'function';
+  return canHaveProperties ? Reflect.get(value, name) : undefined;
 }

@@ -24,22 +24,25 @@ async function readClock(controlUrl: string): Promise<Reading> {
   }
 }
 
-export function stackClock(controlUrl: string, real: Clock): StackClock {
-  let last: (Reading & Readonly<{ request: number; readAt: number }>) | undefined;
+export function stackClock(controlUrl: string, realClock: Clock): StackClock {
+  let lastReading: (Reading & Readonly<{ request: number; readAt: number }>) | undefined;
   let requests = 0;
   return {
     now() {
-      if (last === undefined) return real.now();
-      return Math.floor(last.nowMs + (last.frozen ? 0 : real.monotonic() - last.readAt));
+      if (lastReading === undefined) return realClock.now();
+      return Math.floor(
+        lastReading.nowMs + (lastReading.frozen ? 0 : realClock.monotonic() - lastReading.readAt),
+      );
     },
-    monotonic: () => real.monotonic(),
-    after: (milliseconds, callback) => real.after(milliseconds, callback),
+    monotonic: () => realClock.monotonic(),
+    after: (milliseconds, callback) => realClock.after(milliseconds, callback),
     async sync() {
       requests += 1;
       const request = requests;
       const reading = await readClock(controlUrl);
       // A slow response from before a move must not set the clock back.
-      if (request > (last?.request ?? 0)) last = { ...reading, request, readAt: real.monotonic() };
+      if (request > (lastReading?.request ?? 0))
+        lastReading = { ...reading, request, readAt: realClock.monotonic() };
     },
   };
 }

@@ -9,8 +9,8 @@ export const STALLED_AFTER_MS = 600_000;
 type Work = 'stream' | 'schedule' | 'saga' | 'job' | 'sweep';
 
 /** The fields that turn a log line into a stall report. */
-export const stalled = (work: Work): LogFields => ({ event: 'work_stalled', work });
+export const stallFields = (work: Work): LogFields => ({ event: 'work_stalled', work });
 
 export function reportStall(log: Log, work: Work, text: string, fields: LogFields): void {
-  log.error(text, { ...stalled(work), ...fields });
+  log.error(text, { ...stallFields(work), ...fields });
 }

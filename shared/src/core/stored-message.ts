@@ -47,17 +47,17 @@ export function decodeMessage(bytes: Uint8Array): Message {
   areBytes('bytes', bytes);
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (buffer.length < PREFIX_BYTES || buffer.readUInt8(0) !== VERSION) {
-    throw unreadable(`The stored message does not begin with format version ${VERSION}.`);
+    throw unreadableMessageError(`The stored message does not begin with format version ${VERSION}.`);
   }
   const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadable('The stored message is truncated.');
+  if (end > buffer.length) throw unreadableMessageError('The stored message is truncated.');
   let header: unknown;
   try {
     header = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, end));
   } catch (cause) {
-    throw unreadable("The stored message's header is not valid JSON.", cause);
+    throw unreadableMessageError("The stored message's header is not valid JSON.", cause);
   }
-  if (!isHeader(header)) throw unreadable("The stored message's header lacks a required field.");
+  if (!isHeader(header)) throw unreadableMessageError("The stored message's header lacks a required field.");
   const { publishTimeMs, ...rest } = header;
   return { ...rest, data: buffer.subarray(end), publishTime: new Date(publishTimeMs) };
 }
@@ -73,5 +73,5 @@ function isHeader(value: unknown): value is Header {
   );
 }
 
-const unreadable = (message: string, cause?: unknown): PermanentError =>
+const unreadableMessageError = (message: string, cause?: unknown): PermanentError =>
   new PermanentError('UNREADABLE_MESSAGE', message, { cause });

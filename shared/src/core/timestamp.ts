@@ -3,12 +3,12 @@
  * rounded up, so that a due time is never early.
  */
 
-const FORM =
+const RFC_3339_PATTERN =
   /^(\d{4})-(\d{2})-(\d{2})[Tt](\d{2}):(\d{2}):(\d{2})(?:\.(\d{1,9}))?(?:[Zz]|([+-])(\d{2}):(\d{2}))$/;
 
 /** Milliseconds since the epoch, or undefined for anything that is not RFC 3339 with `Z` or an offset. */
 export function parseTimestamp(text: string): number | undefined {
-  const match = FORM.exec(text);
+  const match = RFC_3339_PATTERN.exec(text);
   if (match === null) return undefined;
   const part = (index: number): number => Number(match[index] ?? 0);
   const [year, month, day, hour, minute, second] = [part(1), part(2), part(3), part(4), part(5), part(6)];

@@ -7,7 +7,7 @@ import type { Message } from './message.ts';
 import type { Outcome } from './outcome.ts';
 
 /** The time that must remain of a delivery for a handler to start, and the option that sets it. */
-export type LeastTime = Readonly<{ milliseconds: number; option: string }>;
+export type MinimumTime = Readonly<{ milliseconds: number; option: string }>;
 
 /** Decides whether a message may start. Returns undefined if it may, and otherwise its outcome. */
 export type StartCheck = (message: Message, context: Context) => Promise<Outcome | undefined>;
@@ -18,7 +18,7 @@ export type KeyVersion = Readonly<{ key: string; kind: string; value: bigint }>;
 /** These also hold for every handler that `compose` builds around the handler. */
 type InheritedTraits = Readonly<{
   /** A receiver or a stream whose timeout is shorter fails at startup. */
-  leastTime?: LeastTime;
+  minimumTime?: MinimumTime;
   /** The handler collects batches. */
   isBatch?: true;
   /** The handler is promised no order, whatever its subscription or its messages say. */
@@ -49,11 +49,12 @@ export function withTraits<Target extends object>(target: Target, added: Traits)
 }
 
 /** Gives `wrapper` the inherited traits of the handlers that it calls. The longest `leastTime` applies. */
-export function inheriting(wrapper: Handler, ...wrapped: readonly Handler[]): Handler {
+export function inheritTraits(wrapper: Handler, ...wrapped: readonly Handler[]): Handler {
   for (const handler of wrapped) {
-    const { withStartCheck: _withStartCheck, leastTime, ...others } = traitsOf(handler);
-    const isLonger = leastTime && leastTime.milliseconds > (traitsOf(wrapper).leastTime?.milliseconds ?? -1);
-    withTraits(wrapper, { ...others, ...(isLonger && { leastTime }) });
+    const { withStartCheck: _withStartCheck, minimumTime: leastTime, ...otherTraits } = traitsOf(handler);
+    const isLonger =
+      leastTime && leastTime.milliseconds > (traitsOf(wrapper).minimumTime?.milliseconds ?? -1);
+    withTraits(wrapper, { ...otherTraits, ...(isLonger && { minimumTime: leastTime }) });
   }
   return wrapper;
 }

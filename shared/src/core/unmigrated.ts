@@ -17,7 +17,7 @@ const RECHECK_MS = 60_000;
 
 const UPGRADE_ADVICE = 'Run "pubsub-guarantees upgrade" (see docs/upgrades.md).';
 
-export const notMigrated = (data: string): ConfigError =>
+export const notMigratedError = (data: string): ConfigError =>
   new ConfigError(
     'STORE_NOT_MIGRATED',
     `Found ${data} in the format of an earlier release. ${UPGRADE_ADVICE}`,
@@ -62,14 +62,14 @@ export function cacheCheck(clock: Clock, check: MigrationCheck): MigrationCheck 
 }
 
 /** A cached finding is logged once, so a relay that polls every few seconds logs one line a minute. */
-const logged = new WeakSet<ConfigError>();
+const loggedFindings = new WeakSet<ConfigError>();
 
 /** For sweeps. Never rejects, because the sweep's work on current data must continue. */
 export async function logUnmigrated(store: object, log: Log, consumer?: string): Promise<void> {
   try {
     const finding = await findUnmigrated(store, consumer);
-    if (finding === undefined || logged.has(finding)) return;
-    logged.add(finding);
+    if (finding === undefined || loggedFindings.has(finding)) return;
+    loggedFindings.add(finding);
     log.error('Stored data needs an upgrade.', {
       event: 'deployment_fault',
       code: finding.code,

@@ -11,7 +11,7 @@ import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
 import { publishable } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
-import { cutText } from './cut-text.ts';
+import { truncateText } from './cut-text.ts';
 
 export type DeadLetterParts = Readonly<{
   topic: string;
@@ -30,25 +30,33 @@ export type DeadLetterParts = Readonly<{
 export function composeDeadLetter(parts: DeadLetterParts): Annotated {
   const { topic, data, orderingKey, error, from, origin = {}, maxBytes = LIMITS.messageBytes } = parts;
   // A retried dead letter that fails again gets a new reason.
-  const theirs = without(publishable(parts.attributes), [...WHOSE, ...WHY]);
+  const originalAttributes = without(publishable(parts.attributes), [
+    ...CONSUMER_ATTRIBUTES,
+    ...REASON_ATTRIBUTES,
+  ]);
   const { consumer, source } = from ?? {};
-  const message = { topic, data, attributes: theirs, ...(orderingKey !== undefined && { orderingKey }) };
-  const missing = Object.entries(origin).filter(([name]) => !Object.hasOwn(theirs, name));
+  const message = {
+    topic,
+    data,
+    attributes: originalAttributes,
+    ...(orderingKey !== undefined && { orderingKey }),
+  };
+  const missing = Object.entries(origin).filter(([name]) => !Object.hasOwn(originalAttributes, name));
   // Most important first.
-  const ours = [
-    { [ATTRIBUTE.deadLetterReason]: cut(codeOf(error)) },
+  const toolkitAttributes = [
+    { [ATTRIBUTE.deadLetterReason]: truncateValue(codeOf(error)) },
     ...missing.map(([name, value]) => ({ [name]: value })),
     schemaAttributes(parts.attributes),
-    { [ATTRIBUTE.deadLetterError]: cut(textOf(error)) },
-    source === undefined ? {} : { [ATTRIBUTE.deadLetterSource]: cut(source) },
-    consumer === undefined ? {} : { [ATTRIBUTE.deadLetterConsumer]: cut(consumer) },
+    { [ATTRIBUTE.deadLetterError]: truncateValue(textOf(error)) },
+    source === undefined ? {} : { [ATTRIBUTE.deadLetterSource]: truncateValue(source) },
+    consumer === undefined ? {} : { [ATTRIBUTE.deadLetterConsumer]: truncateValue(consumer) },
   ];
-  return annotate(message, ours, maxBytes);
+  return annotate(message, toolkitAttributes, maxBytes);
 }
 
-const WHOSE = [ATTRIBUTE.deadLetterConsumer, ATTRIBUTE.deadLetterSource] as const;
-const WHY = [ATTRIBUTE.deadLetterReason, ATTRIBUTE.deadLetterError] as const;
-const cut = (text: string): string => cutText(text, LIMITS.attributeValueBytes);
+const CONSUMER_ATTRIBUTES = [ATTRIBUTE.deadLetterConsumer, ATTRIBUTE.deadLetterSource] as const;
+const REASON_ATTRIBUTES = [ATTRIBUTE.deadLetterReason, ATTRIBUTE.deadLetterError] as const;
+const truncateValue = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);
 
 /** Keeps only the attributes that Pub/Sub would accept in a publish. */
 export function legalAttributes(attributes: Attributes): Attributes {

@@ -1,7 +1,7 @@
 /** Truncates a string to a byte limit. */
 
 /** Returns the longest prefix of `text` that fits in `maxBytes` bytes of UTF-8, without splitting a character. */
-export function cutText(text: string, maxBytes: number): string {
+export function truncateText(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text.toWellFormed(), 'utf8');
   if (bytes.length <= maxBytes) return text.toWellFormed();
   let end = maxBytes;

@@ -8,7 +8,7 @@ import { type Attributes, checkOutgoing, type Message, type OutgoingMessage } fr
 import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { decodeMessage } from '../core/stored-message.ts';
 import { type MemoryPublisher, memoryPublisher } from '../testing/index.ts';
-import { cutText } from './cut-text.ts';
+import { truncateText } from './cut-text.ts';
 import { deadLettering } from './dead-lettering.ts';
 
 const SOURCE = 'projects/p/subscriptions/s';
@@ -158,11 +158,11 @@ test('the error text is truncated to 1024 bytes at a character boundary', async 
 test('truncation never splits a character, at any byte limit', () => {
   const text = 'aé日🚀z';
   for (let bytes = 0; bytes <= 11; bytes += 1) {
-    const cut = cutText(text, bytes);
+    const cut = truncateText(text, bytes);
     assert.ok(text.startsWith(cut) && Buffer.byteLength(cut) <= bytes, `${bytes}: ${cut}`);
   }
-  assert.equal(cutText(text, 11), text);
-  assert.equal(cutText(text, 9), 'aé日');
+  assert.equal(truncateText(text, 11), text);
+  assert.equal(truncateText(text, 9), 'aé日');
 });
 
 test('at the attribute limit, a dead letter drops the consumer first and the reason last', async () => {

@@ -17,7 +17,7 @@ import type { Publisher } from '../publish/publisher.ts';
 import { encodeMessage } from '../core/stored-message.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { composeDeadLetter } from './compose-dead-letter.ts';
-import { checkOptions, publisher as aPublisher, text, whole } from '../core/options.ts';
+import { checkOptions, publisher as aPublisher, text, integer } from '../core/options.ts';
 
 export type DeadLetteringOptions = Readonly<{
   /**
@@ -49,10 +49,11 @@ export function deadLettering(
 ): Middleware {
   aPublisher('publisher', publisher);
   text('topic', topic);
-  checkOptions<DeadLetteringOptions>(options, { maxBytes: whole(1) });
+  checkOptions<DeadLetteringOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   const publish = publishDeadLetters(publisher, topic, maxBytes);
-  return (next) => publish(async (message, context) => refused(message) ?? next(message, context));
+  return (next) =>
+    publish(async (message, context) => invalidAttributesOutcome(message) ?? next(message, context));
 }
 
 /** `deadLettering` without the check of the wire contract, for a stage that runs before the attributes are final. */
@@ -66,8 +67,14 @@ export function publishDeadLetters(
     if (outcome.kind !== 'deadLetter' || outcome.published === true) return outcome;
     const { error } = outcome;
     try {
-      const { message: composed, dropped } = compose(topic, message, context, error, maxBytes);
-      await observePublish(composed, message, maxBytes, (traced) => publisher.publish(traced));
+      const { message: deadLetterMessage, dropped } = buildDeadLetter(
+        topic,
+        message,
+        context,
+        error,
+        maxBytes,
+      );
+      await observePublish(deadLetterMessage, message, maxBytes, (traced) => publisher.publish(traced));
       if (dropped.length > 0) {
         context.log.warn("The dead letter has no room for some of the toolkit's attributes.", {
           messageId: message.id,
@@ -84,12 +91,12 @@ export function publishDeadLetters(
         error: textOf(failure),
         deadLetterReason: codeOf(error),
       });
-      return retry(unpublished(failure));
+      return retry(unpublishedError(failure));
     }
   };
 }
 
-function refused(message: Message): Outcome | undefined {
+function invalidAttributesOutcome(message: Message): Outcome | undefined {
   try {
     parseDeliveryOptions(message);
     return undefined;
@@ -102,7 +109,7 @@ function refused(message: Message): Outcome | undefined {
  * An original that breaks a limit cannot be republished unchanged, so it is wrapped in the dead letter's data. If it
  * exceeds the size limit, the publish fails and is logged, and the message stays in its subscription.
  */
-function compose(
+function buildDeadLetter(
   topic: string,
   message: Message,
   context: Context,
@@ -129,7 +136,7 @@ function compose(
 }
 
 /** Always transient, so that the message can be dead-lettered on a later delivery. */
-const unpublished = (cause: unknown): TransientError =>
+const unpublishedError = (cause: unknown): TransientError =>
   new TransientError('DEAD_LETTER_UNPUBLISHED', `Could not publish the dead letter: ${textOf(cause)}`, {
     cause,
   });

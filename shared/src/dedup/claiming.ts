@@ -12,29 +12,34 @@ import { observeStage } from '../telemetry/stages.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 import { type Identity, identify } from './identity.ts';
 import { type DedupSettings, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
-import { answerFor, sharedPolls, type Waited } from './shared-polls.ts';
+import { adaptClaimResult, sharedPolls, type PollResult } from './shared-polls.ts';
 
-export type Received = Readonly<{ message: Message; context: Context; identity: Identity }>;
-export type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
+export type ReceivedDelivery = Readonly<{ message: Message; context: Context; identity: Identity }>;
+export type GrantedClaim = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 export type Steps = Readonly<{
   /** `sentAt` is when the claim was sent. For an adopted claim, it is the owner's first attempt. */
-  claimed(received: Received, answer: Claimed, sentAt: Moment): Promise<Outcome>;
+  claimed(received: ReceivedDelivery, answer: GrantedClaim, sentAt: Moment): Promise<Outcome>;
   /** Another delivery has already finished the message. */
-  duplicate(received: Received): Promise<Outcome> | Outcome;
+  duplicate(received: ReceivedDelivery): Promise<Outcome> | Outcome;
   /** The message runs without a claim. `reason` is the text for the log. */
-  unguarded(received: Received, reason: string, event: string): Promise<Outcome> | Outcome;
+  unguarded(received: ReceivedDelivery, reason: string, event: string): Promise<Outcome> | Outcome;
 }>;
 
 /** The caller wraps `store` with `measureClaims`. */
-export function claiming(store: ClaimStore, clock: Clock, settings: DedupSettings, steps: Steps): Handler {
+export function claimingHandler(
+  store: ClaimStore,
+  clock: Clock,
+  settings: DedupSettings,
+  steps: Steps,
+): Handler {
   const polls = sharedPolls(store, clock);
   const inFlight = new Map<string, Promise<ClaimAnswer>>();
   let warned = settings.retentionMs >= SUBSCRIPTION_RETENTION_MS;
 
   const latestStart = (context: Context): number => context.deadline - settings.minimumHandlerMs;
 
-  const conflict = (received: Received, firstId: string): Promise<Outcome> | Outcome => {
+  const handleConflict = (received: ReceivedDelivery, firstId: string): Promise<Outcome> | Outcome => {
     const { message, identity, context } = received;
     const text = `Message ${message.id} reuses the ${identity.name} of message ${firstId}, but has different data.`;
     count('conflicts', { [ATTR.consumer]: context.consumer });
@@ -52,32 +57,35 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
   /** Concurrent deliveries of one key in this process share a single request to the store. */
   const claimOrShare = async (request: ClaimRequest, mayTakeOver: boolean): Promise<ClaimAnswer> => {
     const { key } = request;
-    const other = inFlight.get(key);
-    if (other !== undefined) return answerFor(await other, request);
-    const own = store.claim({ ...request, mayTakeOver });
-    inFlight.set(key, own);
+    const sharedClaim = inFlight.get(key);
+    if (sharedClaim !== undefined) return adaptClaimResult(await sharedClaim, request);
+    const pendingClaim = store.claim({ ...request, mayTakeOver });
+    inFlight.set(key, pendingClaim);
     try {
-      return await own;
+      return await pendingClaim;
     } finally {
       inFlight.delete(key);
     }
   };
 
-  const claimOrWait = async (request: ClaimRequest, context: Context): Promise<Waited> => {
+  const claimOrWait = async (request: ClaimRequest, context: Context): Promise<PollResult> => {
     const sentAt = momentOf(clock);
     const answer = await claimOrShare(request, sentAt.monotonicMs <= latestStart(context));
     if (answer.kind !== 'inProgress') return { answer, sentAt };
     const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStart(context));
-    const waitedSince = clock.monotonic();
-    const waited = await polls.wait(request, { answer, sentAt }, until, context.signal);
-    const { kind } = waited.answer;
+    const waitStartMs = clock.monotonic();
+    const waitResult = await polls.wait(request, { answer, sentAt }, until, context.signal);
+    const { kind } = waitResult.answer;
     const attributes = { [ATTR.consumer]: context.consumer, [ATTR.answer]: kind };
-    record('wait', clock.monotonic() - waitedSince, attributes);
+    record('wait', clock.monotonic() - waitStartMs, attributes);
     // An adopted claim may date from this delivery's first attempt.
-    return kind === 'claimed' && waited.answer.adopted ? { ...waited, sentAt } : waited;
+    return kind === 'claimed' && waitResult.answer.adopted ? { ...waitResult, sentAt } : waitResult;
   };
 
-  const act = async (received: Received, { answer, sentAt }: Waited): Promise<Outcome> => {
+  const handleClaimResult = async (
+    received: ReceivedDelivery,
+    { answer, sentAt }: PollResult,
+  ): Promise<Outcome> => {
     const { identity } = received;
     const { consumer } = received.context;
     switch (answer.kind) {
@@ -93,7 +101,7 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
       case 'duplicate':
         return steps.duplicate(received);
       case 'conflict':
-        return conflict(received, answer.messageId);
+        return handleConflict(received, answer.messageId);
       case 'unrecognised': {
         count('unrecognisedRecords', { [ATTR.consumer]: consumer });
         const text = `The stored record for ${identity.name} has an unknown format (${answer.what}).`;
@@ -104,7 +112,7 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
 
   return observeStage('once', async (message, context) => {
     const identity = identify(message, context);
-    const received: Received = { message, context, identity };
+    const received: ReceivedDelivery = { message, context, identity };
     if (!warned) {
       warned = true;
       context.log.warn(
@@ -120,15 +128,15 @@ export function claiming(store: ClaimStore, clock: Clock, settings: DedupSetting
     const owner = settings.newId();
     const messageId = message.id;
     const request = { key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver: true };
-    let waited: Waited;
+    let waitResult: PollResult;
     try {
-      waited = await claimOrWait(request, context);
+      waitResult = await claimOrWait(request, context);
     } catch (error) {
       const isDown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
       if (!isDown || settings.onStoreUnavailable === 'retry') return retry(error);
       const text = `The claim store is unavailable, so the handler runs without deduplication: ${error.message}`;
       return steps.unguarded(received, text, 'dedup_store_unavailable');
     }
-    return act(received, waited);
+    return handleClaimResult(received, waitResult);
   });
 }

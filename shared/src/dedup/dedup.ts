@@ -12,9 +12,15 @@ import { ack } from '../core/outcome.ts';
 import { measureClaims } from './measured-claims.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import type { ClaimStore } from './claim-store.ts';
-import { claiming } from './claiming.ts';
+import { claimingHandler } from './claiming.ts';
 import { runClaimed } from './run-claimed.ts';
-import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from './settings.ts';
+import {
+  checkStore,
+  DEDUP_SHAPE,
+  type DedupOptions,
+  dedupSettings,
+  minimumHandlerTimeOf,
+} from './settings.ts';
 import { callable, checkOptions } from '../core/options.ts';
 
 /**
@@ -43,7 +49,7 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
   const run = runClaimed(store, clock, settings);
   return (next) => {
     callable('handler', next);
-    const handler = claiming(store, clock, settings, {
+    const handler = claimingHandler(store, clock, settings, {
       claimed: (received, answer, sentAt) => run({ ...received, next }, answer, sentAt),
       duplicate: () => ack('duplicate'),
       unguarded({ message, context, identity }, reason, event) {
@@ -59,6 +65,6 @@ export function dedup(claims: ClaimStore, options: DedupOptions = {}): Middlewar
         return next(message, { ...context, possibleDuplicate: true });
       },
     });
-    return withTraits(handler, { leastTime: leastTime(settings) });
+    return withTraits(handler, { minimumTime: minimumHandlerTimeOf(settings) });
   };
 }

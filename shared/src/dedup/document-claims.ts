@@ -35,14 +35,14 @@ export type ClaimWrite =
   | Readonly<{ kind: 'done'; request: ClaimRequest }>;
 
 /** `refused`: the document exists, is missing, or has another revision. Nothing was changed by this attempt. */
-export type Written = Readonly<{ kind: 'written'; revision: string }> | Readonly<{ kind: 'refused' }>;
+export type WriteResult = Readonly<{ kind: 'written'; revision: string }> | Readonly<{ kind: 'refused' }>;
 
 /** Writes are atomic and stamp the store's time. Every method rejects with TransientError when the outcome is unknown. */
 export type ClaimDocuments = Readonly<{
-  create(key: string, write: ClaimWrite): Promise<Written>;
+  create(key: string, write: ClaimWrite): Promise<WriteResult>;
   read(key: string): Promise<FoundClaim>;
   /** A claim replaces the whole record; the others change their own fields. */
-  update(key: string, revision: string, write: ClaimWrite): Promise<Written>;
+  update(key: string, revision: string, write: ClaimWrite): Promise<WriteResult>;
   remove(key: string, revision: string): Promise<'removed' | 'refused'>;
   /** A decimal number that grows with every revision of a key. */
   tokenOf(revision: string): string;
@@ -51,7 +51,7 @@ export type ClaimDocuments = Readonly<{
 type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
 /** How many consecutive write conflicts one operation tolerates. */
-const ROUNDS = 3;
+const MAX_CONFLICT_ROUNDS = 3;
 
 export function documentClaims(documents: ClaimDocuments, clock: Clock, timeoutMs: number): ClaimStore {
   return {
@@ -63,10 +63,14 @@ export function documentClaims(documents: ClaimDocuments, clock: Clock, timeoutM
   };
 }
 
-async function claim(documents: ClaimDocuments, request: ClaimRequest, within: Budget): Promise<ClaimAnswer> {
+async function claim(
+  documents: ClaimDocuments,
+  request: ClaimRequest,
+  withinBudget: Budget,
+): Promise<ClaimAnswer> {
   const { key } = request;
   const write: ClaimWrite = { kind: 'claim', request };
-  const claimed = (revision: string, adopted: boolean): Claimed => {
+  const toClaimedResult = (revision: string, adopted: boolean): Claimed => {
     return {
       kind: 'claimed',
       held: { request, revision },
@@ -74,21 +78,21 @@ async function claim(documents: ClaimDocuments, request: ClaimRequest, within: B
       adopted,
     };
   };
-  for (let round = 1; round <= ROUNDS; round += 1) {
-    const created = await within(() => documents.create(key, write));
-    if (created.kind === 'written') return claimed(created.revision, false);
+  for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
+    const created = await withinBudget(() => documents.create(key, write));
+    if (created.kind === 'written') return toClaimedResult(created.revision, false);
     // The document exists, so read it. If a takeover fails too, the record has changed and is read again.
-    for (let look = 1; look <= ROUNDS; look += 1) {
-      const found = await within(() => documents.read(key));
+    for (let readAttempt = 1; readAttempt <= MAX_CONFLICT_ROUNDS; readAttempt += 1) {
+      const found = await withinBudget(() => documents.read(key));
       if (found.kind === 'absent') break;
       if (found.kind === 'unrecognised') return found;
-      const answer = judge(found, request);
-      if (answer === 'mine') return claimed(found.revision, true);
+      const answer = classifyRecord(found, request);
+      if (answer === 'mine') return toClaimedResult(found.revision, true);
       if (answer !== 'expired') return answer;
       if (!request.mayTakeOver) return { kind: 'inProgress', remainingMs: 0 };
-      const taken = await within(() => documents.update(key, found.revision, write));
-      if (taken.kind === 'written') {
-        const renewed = claimed(taken.revision, false);
+      const takeover = await withinBudget(() => documents.update(key, found.revision, write));
+      if (takeover.kind === 'written') {
+        const renewed = toClaimedResult(takeover.revision, false);
         return found.record.state === 'claimed' ? { ...renewed, recovered: true } : renewed;
       }
     }
@@ -96,7 +100,7 @@ async function claim(documents: ClaimDocuments, request: ClaimRequest, within: B
   return { kind: 'inProgress', remainingMs: 0 };
 }
 
-function judge(
+function classifyRecord(
   { record, readAtMs }: Extract<FoundClaim, { kind: 'found' }>,
   request: ClaimRequest,
 ): ClaimAnswer | 'mine' | 'expired' {
@@ -116,15 +120,15 @@ async function renew(
   documents: ClaimDocuments,
   held: HeldClaim,
   nonce: number,
-  within: Budget,
+  withinBudget: Budget,
 ): Promise<RenewalAnswer> {
   const { request } = held;
-  const renewed = await within(() =>
+  const renewed = await withinBudget(() =>
     documents.update(request.key, held.revision, { kind: 'renewal', nonce }),
   );
   if (renewed.kind === 'written')
     return { kind: 'renewed', held: { request, revision: renewed.revision }, nonce };
-  const found = await within(() => documents.read(request.key));
+  const found = await withinBudget(() => documents.read(request.key));
   if (!isHeldBy(found, request)) return { kind: 'lost' };
   // The record shows which renewal was applied, and the lease counts from that one.
   return { kind: 'renewed', held: { request, revision: found.revision }, nonce: found.record.nonce };
@@ -133,40 +137,40 @@ async function renew(
 async function complete(
   documents: ClaimDocuments,
   held: HeldClaim,
-  within: Budget,
+  withinBudget: Budget,
 ): Promise<'completed' | 'stolen'> {
   const { request } = held;
   const write: ClaimWrite = { kind: 'done', request };
-  let written = await within(() => documents.update(request.key, held.revision, write));
-  for (let round = 1; round <= ROUNDS && written.kind === 'refused'; round += 1) {
-    const found = await within(() => documents.read(request.key));
+  let written = await withinBudget(() => documents.update(request.key, held.revision, write));
+  for (let round = 1; round <= MAX_CONFLICT_ROUNDS && written.kind === 'refused'; round += 1) {
+    const found = await withinBudget(() => documents.read(request.key));
     if (found.kind === 'unrecognised') return 'stolen';
     if (found.kind === 'absent') {
       // Another delivery took over and released the claim. Record the success anyway, to prevent another run.
-      written = await within(() => documents.create(request.key, write));
+      written = await withinBudget(() => documents.create(request.key, write));
     } else if (found.record.owner !== request.owner) {
       return 'stolen';
     } else if (found.record.state === 'done') {
       return 'completed';
     } else {
-      written = await within(() => documents.update(request.key, found.revision, write));
+      written = await withinBudget(() => documents.update(request.key, found.revision, write));
     }
   }
-  if (written.kind === 'refused') throw contended('complete');
+  if (written.kind === 'refused') throw contentionError('complete');
   return 'completed';
 }
 
-async function release(documents: ClaimDocuments, held: HeldClaim, within: Budget): Promise<void> {
+async function release(documents: ClaimDocuments, held: HeldClaim, withinBudget: Budget): Promise<void> {
   const { request } = held;
   let { revision } = held;
-  for (let round = 1; round <= ROUNDS; round += 1) {
-    const at = revision;
-    if ((await within(() => documents.remove(request.key, at))) === 'removed') return;
-    const found = await within(() => documents.read(request.key));
+  for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
+    const currentRevision = revision;
+    if ((await withinBudget(() => documents.remove(request.key, currentRevision))) === 'removed') return;
+    const found = await withinBudget(() => documents.read(request.key));
     if (!isHeldBy(found, request)) return;
     revision = found.revision;
   }
-  throw contended('release');
+  throw contentionError('release');
 }
 
 type Found = Extract<FoundClaim, { kind: 'found' }>;
@@ -175,5 +179,5 @@ function isHeldBy(found: FoundClaim, request: ClaimRequest): found is Found {
   return found.kind === 'found' && found.record.state === 'claimed' && found.record.owner === request.owner;
 }
 
-const contended = (what: string): Error =>
-  storeUnavailable(`Could not ${what} the claim after ${ROUNDS} write conflicts.`);
+const contentionError = (operation: string): Error =>
+  storeUnavailable(`Could not ${operation} the claim after ${MAX_CONFLICT_ROUNDS} write conflicts.`);

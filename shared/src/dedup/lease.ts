@@ -47,7 +47,7 @@ export type LeaseOptions<Held = HeldClaim> = Readonly<{
 }>;
 
 /** Pause before a renewal of unknown outcome is tried again. */
-const RETRY_MS = 1_000;
+const RENEWAL_RETRY_MS = 1_000;
 
 export function holdLease<Held extends Leased>(
   store: Renewer<Held>,
@@ -56,9 +56,9 @@ export function holdLease<Held extends Leased>(
 ): Lease<Held> {
   const { deliveryDeadline, log } = options;
   const { leaseMs, key } = options.held.request;
-  const pauseMs = Math.min(RETRY_MS, leaseMs / 10);
+  const retryDelayMs = Math.min(RENEWAL_RETRY_MS, leaseMs / 10);
   /** When the renewal of each nonce was sent. */
-  const sent = [options.sentAt];
+  const sentAtByNonce = [options.sentAt];
   let held = options.held;
   /** When the last confirmed write was sent. */
   let confirmedAt = options.sentAt;
@@ -67,26 +67,26 @@ export function holdLease<Held extends Leased>(
   let nonce = 0;
 
   const leaseDeadline = (): number => confirmedAt.monotonicMs + leaseMs;
-  const isOver = (): boolean => elapsedMs(clock, confirmedAt) >= leaseMs;
-  const late = (): unknown => {
-    lost ||= isOver();
+  const hasExpired = (): boolean => elapsedMs(clock, confirmedAt) >= leaseMs;
+  const createAbortReason = (): unknown => {
+    lost ||= hasExpired();
     return lost
       ? leaseLost('The lease could not be renewed in time while the handler was running.')
       : new TransientError('DELIVERY_TIMED_OUT', 'The delivery timed out while the handler was running.');
   };
-  const end = (): number => Math.min(leaseDeadline(), deliveryDeadline);
-  const guard = deadlineSignal(clock, options.parent, end(), late, isOver);
-  let beating = true;
+  const abortDeadline = (): number => Math.min(leaseDeadline(), deliveryDeadline);
+  const guard = deadlineSignal(clock, options.parent, abortDeadline(), createAbortReason, hasExpired);
+  let isRenewing = true;
   let cancel = (): void => {};
-  let writing: Promise<void> | undefined;
+  let pendingRenewal: Promise<void> | undefined;
 
   const renew = async (): Promise<number> => {
     nonce += 1;
-    const mine = nonce;
-    sent[mine] = momentOf(clock);
+    const renewalNonce = nonce;
+    sentAtByNonce[renewalNonce] = momentOf(clock);
     certain = false;
     try {
-      const answer = await store.renew(held, mine);
+      const answer = await store.renew(held, renewalNonce);
       certain = true;
       if (answer.kind === 'lost') {
         lost = true;
@@ -94,32 +94,32 @@ export function holdLease<Held extends Leased>(
         return 0;
       }
       held = answer.held;
-      const writtenAt = sent[answer.nonce] ?? options.sentAt;
+      const writtenAt = sentAtByNonce[answer.nonce] ?? options.sentAt;
       if (writtenAt.monotonicMs > confirmedAt.monotonicMs) confirmedAt = writtenAt;
-      guard.moveTo(end());
-      return Math.max(writtenAt.monotonicMs + leaseMs / 3 - clock.monotonic(), pauseMs);
+      guard.moveTo(abortDeadline());
+      return Math.max(writtenAt.monotonicMs + leaseMs / 3 - clock.monotonic(), retryDelayMs);
     } catch (error) {
       log.warn('Could not renew a claim.', { event: 'dedup_renewal_failed', key, error: textOf(error) });
-      return pauseMs;
+      return retryDelayMs;
     }
   };
-  const beat = async (): Promise<void> => {
+  const renewAndReschedule = async (): Promise<void> => {
     const waitMs = await renew();
-    writing = undefined;
-    if (beating) schedule(waitMs);
+    pendingRenewal = undefined;
+    if (isRenewing) schedule(waitMs);
   };
   /** Sets only a timer, because most handlers finish before the first renewal. */
   const schedule = (waitMs: number): void => {
     if (guard.isAborted()) return;
     cancel = clock.after(waitMs, () => {
-      if (!guard.isAborted()) writing = beat();
+      if (!guard.isAborted()) pendingRenewal = renewAndReschedule();
     });
   };
   const start = (): void => schedule(leaseDeadline() - (leaseMs * 2) / 3 - clock.monotonic());
   const pause = async () => {
-    beating = false;
+    isRenewing = false;
     cancel();
-    if (writing !== undefined) await writing;
+    if (pendingRenewal !== undefined) await pendingRenewal;
     return { held, certain };
   };
   start();
@@ -128,17 +128,17 @@ export function holdLease<Held extends Leased>(
     get signal() {
       return guard.signal;
     },
-    isLost: () => lost || isOver(),
+    isLost: () => lost || hasExpired(),
     pause,
     resume() {
-      if (beating) return;
-      beating = true;
-      if (writing === undefined) start();
+      if (isRenewing) return;
+      isRenewing = true;
+      if (pendingRenewal === undefined) start();
     },
     async stop() {
-      beating = false;
+      isRenewing = false;
       cancel();
-      if (writing !== undefined) await writing;
+      if (pendingRenewal !== undefined) await pendingRenewal;
       guard.close();
       return held;
     },

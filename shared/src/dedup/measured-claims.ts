@@ -5,20 +5,20 @@ import { ATTR, count, isMeasured, record } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
 
 export function measureClaims(store: ClaimStore, clock: Clock): ClaimStore {
-  const measured = async <Answer>(
+  const measureCall = async <Answer>(
     operation: keyof ClaimStore,
     call: () => Promise<Answer>,
-    answerOf: (answer: Answer) => string,
+    labelOf: (result: Answer) => string,
   ): Promise<Answer> => {
-    const began = clock.monotonic();
-    const ended = (answer: string): void =>
-      record('store', clock.monotonic() - began, { [ATTR.operation]: operation, [ATTR.answer]: answer });
+    const startMs = clock.monotonic();
+    const recordDuration = (result: string): void =>
+      record('store', clock.monotonic() - startMs, { [ATTR.operation]: operation, [ATTR.answer]: result });
     try {
-      const answer = await call();
-      ended(answerOf(answer));
-      return answer;
+      const result = await call();
+      recordDuration(labelOf(result));
+      return result;
     } catch (error) {
-      ended(errorType(error));
+      recordDuration(errorType(error));
       count('storeUnavailable', { [ATTR.operation]: operation, [ATTR.reason]: errorType(error) });
       throw error;
     }
@@ -26,7 +26,7 @@ export function measureClaims(store: ClaimStore, clock: Clock): ClaimStore {
   return {
     claim: (request) =>
       isMeasured()
-        ? measured(
+        ? measureCall(
             'claim',
             () => store.claim(request),
             ({ kind }) => kind,
@@ -34,7 +34,7 @@ export function measureClaims(store: ClaimStore, clock: Clock): ClaimStore {
         : store.claim(request),
     renew: (held, nonce) =>
       isMeasured()
-        ? measured(
+        ? measureCall(
             'renew',
             () => store.renew(held, nonce),
             ({ kind }) => kind,
@@ -42,15 +42,15 @@ export function measureClaims(store: ClaimStore, clock: Clock): ClaimStore {
         : store.renew(held, nonce),
     complete: (held) =>
       isMeasured()
-        ? measured(
+        ? measureCall(
             'complete',
             () => store.complete(held),
-            (answer) => answer,
+            (result) => result,
           )
         : store.complete(held),
     release: (held) =>
       isMeasured()
-        ? measured(
+        ? measureCall(
             'release',
             () => store.release(held),
             () => 'released',

@@ -6,14 +6,14 @@ import {
   type ClaimRecord,
   type ClaimWrite,
   documentClaims,
-  type Written,
+  type WriteResult,
 } from './document-claims.ts';
 import { checkOptions, clock as aClock } from '../core/options.ts';
 
 /** The protocol requires a timeout, although memory never reaches it. */
 const TIMEOUT_MS = 5_000;
 /** Expired records are cleared whenever the number of records has doubled since the last time, from here on. */
-const FIRST_CLEARING = 1_024;
+const MIN_CLEANUP_SIZE = 1_024;
 
 /**
  * Creates an in-memory claim store for tests. Its records are lost when the process exits. Leases use
@@ -41,31 +41,31 @@ export type MemoryDocuments = ClaimDocuments &
 /** For tests that inject faults below the protocol. Writes are applied synchronously. */
 export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDocuments {
   const documents = new Map<string, Document>();
-  let clearAt = FIRST_CLEARING;
-  let last = 0n;
+  let cleanupSize = MIN_CLEANUP_SIZE;
+  let lastRevision = 0n;
 
   const clearExpired = (): void => {
-    if (documents.size < clearAt) return;
+    if (documents.size < cleanupSize) return;
     const now = clock.monotonic();
     for (const [key, { record, retentionMs }] of documents) {
-      const countsMs = record.state === 'done' ? retentionMs : record.leaseMs;
-      if (now - record.sinceMs >= countsMs) documents.delete(key);
+      const validForMs = record.state === 'done' ? retentionMs : record.leaseMs;
+      if (now - record.sinceMs >= validForMs) documents.delete(key);
     }
-    clearAt = Math.max(FIRST_CLEARING, documents.size * 2);
+    cleanupSize = Math.max(MIN_CLEANUP_SIZE, documents.size * 2);
   };
 
-  const put = (key: string, record: ClaimRecord, retentionMs: number): Written => {
+  const put = (key: string, record: ClaimRecord, retentionMs: number): WriteResult => {
     const micros = BigInt(Math.floor(clock.now() * 1_000));
-    last = micros > last ? micros : last + 1n;
-    documents.set(key, { record, revision: String(last), retentionMs });
-    return { kind: 'written', revision: String(last) };
+    lastRevision = micros > lastRevision ? micros : lastRevision + 1n;
+    documents.set(key, { record, revision: String(lastRevision), retentionMs });
+    return { kind: 'written', revision: String(lastRevision) };
   };
 
-  const apply = (key: string, write: ClaimWrite, before: Document | undefined): Written => {
+  const apply = (key: string, write: ClaimWrite, previous: Document | undefined): WriteResult => {
     const sinceMs = clock.monotonic();
     if (write.kind === 'renewal') {
-      if (before === undefined) return { kind: 'refused' };
-      return put(key, { ...before.record, sinceMs, nonce: write.nonce }, before.retentionMs);
+      if (previous === undefined) return { kind: 'refused' };
+      return put(key, { ...previous.record, sinceMs, nonce: write.nonce }, previous.retentionMs);
     }
     const { owner, fingerprint, messageId, leaseMs, retentionMs } = write.request;
     const state = write.kind === 'done' ? 'done' : 'claimed';
@@ -84,8 +84,8 @@ export function memoryDocuments({ clock }: Readonly<{ clock: Clock }>): MemoryDo
       return { kind: 'found', record, revision, readAtMs: clock.monotonic() };
     },
     async update(key, revision, write) {
-      const before = documents.get(key);
-      return before?.revision === revision ? apply(key, write, before) : { kind: 'refused' };
+      const previous = documents.get(key);
+      return previous?.revision === revision ? apply(key, write, previous) : { kind: 'refused' };
     },
     async remove(key, revision) {
       if (documents.get(key)?.revision !== revision) return 'refused';

@@ -14,7 +14,7 @@ import type { ClaimAnswer, ClaimRequest, ClaimStore, HeldClaim } from './claim-s
 export const ROW_VERSION = 1;
 
 /** The row as the statement read it. */
-export type SeenRow = Readonly<{
+export type ObservedRow = Readonly<{
   version: number;
   /** A released row is kept as `free`, so that its next token is higher. */
   state: 'free' | 'claimed' | 'done';
@@ -30,7 +30,7 @@ export type SeenRow = Readonly<{
  * `token` is present if the claim succeeded. Otherwise nothing changed, and `seen` has the row that prevented the
  * claim. If `seen` is absent or shows an available row, a concurrent statement won.
  */
-export type Taking = Readonly<{ token?: string; seen?: SeenRow }>;
+export type TakeResult = Readonly<{ token?: string; seen?: ObservedRow }>;
 
 /**
  * Each method is one statement and one commit. It rejects with STORE_UNAVAILABLE if the outcome is unknown, and with
@@ -38,7 +38,7 @@ export type Taking = Readonly<{ token?: string; seen?: SeenRow }>;
  */
 export type ClaimRows = Readonly<{
   /** Claims a row that is absent, free or expired. The new token is higher than the row's previous token. */
-  take(request: ClaimRequest): Promise<Taking>;
+  take(request: ClaimRequest): Promise<TakeResult>;
   /** Restarts the owner's lease. Returns false if the owner has no unexpired claim. */
   renew(request: ClaimRequest): Promise<boolean>;
   /** Marks the row as done. Returns false if another owner has an unexpired record. A repeated call changes nothing. */
@@ -48,40 +48,40 @@ export type ClaimRows = Readonly<{
 }>;
 
 /** The maximum number of attempts for a statement that keeps conflicting. */
-const ROUNDS = 3;
+const MAX_ATTEMPTS = 3;
 
 /** Each operation settles within `timeoutMs`. */
 export function rowClaims(rows: ClaimRows, clock: Clock, timeoutMs: number): ClaimStore {
-  const within = (what: string): Budget => claimBudget(clock, timeoutMs, what);
+  const budgetFor = (operation: string): Budget => claimBudget(clock, timeoutMs, operation);
   return {
-    claim: (request) => claim(rows, request, within('the claim')),
+    claim: (request) => claim(rows, request, budgetFor('the claim')),
     async renew(held, nonce) {
       const { request } = held;
-      const isRenewed = await retryOnContention('renew', within('the renewal of a claim'), () =>
+      const isRenewed = await retryOnContention('renew', budgetFor('the renewal of a claim'), () =>
         rows.renew(request),
       );
       return isRenewed ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
     },
     async complete(held) {
-      const isOwn = await retryOnContention('complete', within('the completion of a claim'), () =>
+      const isCompleted = await retryOnContention('complete', budgetFor('the completion of a claim'), () =>
         rows.finish(held),
       );
-      return isOwn ? 'completed' : 'stolen';
+      return isCompleted ? 'completed' : 'stolen';
     },
     release: ({ request }) =>
-      retryOnContention('release', within('the release of a claim'), () => rows.free(request)),
+      retryOnContention('release', budgetFor('the release of a claim'), () => rows.free(request)),
   };
 }
 
-async function claim(rows: ClaimRows, request: ClaimRequest, within: Budget): Promise<ClaimAnswer> {
-  for (let round = 1; round <= ROUNDS; round += 1) {
-    const { token, seen } = await retryOnContention('claim', within, () => rows.take(request));
+async function claim(rows: ClaimRows, request: ClaimRequest, budget: Budget): Promise<ClaimAnswer> {
+  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
+    const { token, seen } = await retryOnContention('claim', budget, () => rows.take(request));
     if (token !== undefined) {
       const isTakenOver = seen?.state === 'claimed' && seen.owner !== request.owner;
-      return { ...claimedBy(request, token, false), ...(isTakenOver && { recovered: true }) };
+      return { ...toClaimedResult(request, token, false), ...(isTakenOver && { recovered: true }) };
     }
-    const answer = seen && judge(seen, request);
-    if (answer !== undefined) return answer;
+    const result = seen && explainFailedClaim(seen, request);
+    if (result !== undefined) return result;
   }
   return { kind: 'inProgress', remainingMs: 0 };
 }
@@ -90,7 +90,7 @@ async function claim(rows: ClaimRows, request: ClaimRequest, within: Budget): Pr
  * Explains why the claim failed. Returns undefined if the row looked available, which means that it has changed
  * since.
  */
-function judge(seen: SeenRow, request: ClaimRequest): ClaimAnswer | undefined {
+function explainFailedClaim(seen: ObservedRow, request: ClaimRequest): ClaimAnswer | undefined {
   const { version, state, owner, fingerprint, messageId, token, leftMs } = seen;
   if (version !== ROW_VERSION)
     return { kind: 'unrecognised', what: `format version ${version}, not ${ROW_VERSION}` };
@@ -104,12 +104,12 @@ function judge(seen: SeenRow, request: ClaimRequest): ClaimAnswer | undefined {
     return { kind, fingerprint, messageId };
   }
   return owner === request.owner
-    ? claimedBy(request, token, true)
+    ? toClaimedResult(request, token, true)
     : { kind: 'inProgress', remainingMs: leftMs };
 }
 
 /** The token serves as the revision, because no two claims on a key have the same token. */
-const claimedBy = (
+const toClaimedResult = (
   request: ClaimRequest,
   token: string,
   adopted: boolean,
@@ -122,18 +122,21 @@ const claimedBy = (
 
 /** Retries a statement after a conflict, which has changed nothing. */
 async function retryOnContention<Answer>(
-  what: string,
-  within: Budget,
+  operation: string,
+  withinBudget: Budget,
   send: () => Promise<Answer>,
 ): Promise<Answer> {
-  for (let round = 1; ; round += 1) {
+  for (let attempt = 1; ; attempt += 1) {
     try {
-      return await within(send);
+      return await withinBudget(send);
     } catch (error) {
-      const isInTheWay = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
-      if (!isInTheWay) throw error;
-      if (round === ROUNDS)
-        throw storeUnavailable(`Could not ${what} the key after ${ROUNDS} write conflicts.`, error);
+      const isContention = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
+      if (!isContention) throw error;
+      if (attempt === MAX_ATTEMPTS)
+        throw storeUnavailable(
+          `Could not ${operation} the key after ${MAX_ATTEMPTS} write conflicts.`,
+          error,
+        );
     }
   }
 }

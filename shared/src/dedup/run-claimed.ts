@@ -26,7 +26,7 @@ export type RunClaimed = (
 
 /** The maximum number of attempts to complete a claim. Repeating a completion is harmless. */
 const COMPLETION_ATTEMPTS = 3;
-const COMPLETION_PAUSE_MS = 1_000;
+const COMPLETION_BACKOFF_MS = 1_000;
 
 export function runClaimed(
   store: HeldClaims,
@@ -35,10 +35,10 @@ export function runClaimed(
   capability: 'once' | 'latest' = 'once',
 ): RunClaimed {
   return async ({ message, context, next }, claimed, sentAt) => {
-    const obstacle = reasonNotToStart(clock, sentAt, context, settings);
-    if (obstacle !== undefined) {
+    const skipReason = reasonNotToStart(clock, sentAt, context, settings);
+    if (skipReason !== undefined) {
       await release(store, claimed.held, context);
-      return retry(leaseLost(`The handler was not started, because ${obstacle}.`));
+      return retry(leaseLost(`The handler was not started, because ${skipReason}.`));
     }
     const lease = holdLease(store, clock, {
       held: claimed.held,
@@ -47,7 +47,7 @@ export function runClaimed(
       parent: context.signal,
       log: context.log,
     });
-    const began = clock.monotonic();
+    const startedAt = clock.monotonic();
     const attributes = { [ATTR.consumer]: context.consumer, [ATTR.capability]: capability };
     let outcome: Outcome;
     try {
@@ -64,7 +64,7 @@ export function runClaimed(
     }
     const isLost = lease.isLost();
     if (isMeasured()) {
-      record('handler', clock.monotonic() - began, { ...attributes, ...outcomeAttributes(outcome) });
+      record('handler', clock.monotonic() - startedAt, { ...attributes, ...outcomeAttributes(outcome) });
     }
     if (isLost) count('leasesLost', attributes);
     const held = await lease.stop();
@@ -96,13 +96,13 @@ export function reasonNotToStart(
   { deadline, signal }: Context,
   { leaseMs, minimumHandlerMs }: DedupSettings,
 ): string | undefined {
-  const [now, sinceMs] = [clock.monotonic(), elapsedMs(clock, sentAt)];
-  if (sinceMs >= leaseMs) {
-    return `the claim took ${Math.round(sinceMs)} ms, which used up the lease (${leaseMs} ms)`;
+  const [now, claimDurationMs] = [clock.monotonic(), elapsedMs(clock, sentAt)];
+  if (claimDurationMs >= leaseMs) {
+    return `the claim took ${Math.round(claimDurationMs)} ms, which used up the lease (${leaseMs} ms)`;
   }
   if (now > deadline - minimumHandlerMs) {
-    const leftMs = Math.max(0, Math.round(deadline - now));
-    return `${leftMs} ms of the delivery are left, less than minimumHandlerTime (${minimumHandlerMs} ms)`;
+    const remainingMs = Math.max(0, Math.round(deadline - now));
+    return `${remainingMs} ms of the delivery are left, less than minimumHandlerTime (${minimumHandlerMs} ms)`;
   }
   return signal.aborted ? 'the delivery was aborted' : undefined;
 }
@@ -123,9 +123,9 @@ async function complete(store: HeldClaims, clock: Clock, held: HeldClaim, contex
       }
       return;
     } catch (error) {
-      const late = clock.monotonic() + COMPLETION_PAUSE_MS >= context.deadline;
-      if (attempt === COMPLETION_ATTEMPTS || late || context.signal.aborted) throw error;
-      await sleep(clock, COMPLETION_PAUSE_MS, context.signal);
+      const isPastDeadline = clock.monotonic() + COMPLETION_BACKOFF_MS >= context.deadline;
+      if (attempt === COMPLETION_ATTEMPTS || isPastDeadline || context.signal.aborted) throw error;
+      await sleep(clock, COMPLETION_BACKOFF_MS, context.signal);
     }
   }
 }

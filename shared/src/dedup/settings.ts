@@ -1,15 +1,15 @@
 /** The options of `dedup`. They are validated when the middleware is created, so a bad setting fails at startup. */
 import type { Clock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
-import type { LeastTime } from '../core/traits.ts';
+import { optionError } from '../core/errors.ts';
+import type { MinimumTime } from '../core/traits.ts';
 import {
   callable,
   checkBelow,
   clock,
   duration,
   durationFrom,
-  keptFor,
+  retentionFrom,
   oneOf,
   port,
   type Shape,
@@ -69,14 +69,14 @@ export type DedupSettings = Readonly<{
 
 /** The default message retention of a subscription. */
 export const SUBSCRIPTION_RETENTION_MS = 7 * 86_400_000;
-const LEASE = '30s';
-const RETENTION = '8d';
+const DEFAULT_LEASE = '30s';
+const DEFAULT_RETENTION = '8d';
 
 /** One check for each option. */
 export const DEDUP_SHAPE: Shape<Required<DedupOptions>> = {
   clock,
   lease: durationFrom('1s'),
-  retention: keptFor('1s'),
+  retention: retentionFrom('1s'),
   waitBudget: duration,
   minimumHandlerTime: duration,
   onConflict: oneOf('deadLetter', 'ack', 'process'),
@@ -91,14 +91,14 @@ export function dedupSettings(options: DedupOptions): DedupSettings {
     onStoreUnavailable = 'retry',
     newId = () => crypto.randomUUID(),
   } = options;
-  const windows = dedupWindows(options);
+  const durations = dedupDurations(options);
   checkBelow(
-    { path: 'lease', given: options.lease, standard: LEASE },
-    { path: 'retention', given: options.retention, standard: RETENTION },
+    { path: 'lease', given: options.lease, standard: DEFAULT_LEASE },
+    { path: 'retention', given: options.retention, standard: DEFAULT_RETENTION },
     'a finished message must be remembered for longer than a claim lasts',
   );
   return {
-    ...windows,
+    ...durations,
     onConflict,
     onStoreUnavailable,
     newId: () => checkOwner(newId()),
@@ -106,15 +106,15 @@ export function dedupSettings(options: DedupOptions): DedupSettings {
 }
 
 /** The time that must remain of a delivery for the handler to start. */
-export const leastTime = ({ minimumHandlerMs }: DedupSettings): LeastTime => ({
+export const minimumHandlerTimeOf = ({ minimumHandlerMs }: DedupSettings): MinimumTime => ({
   milliseconds: minimumHandlerMs,
   option: 'minimumHandlerTime',
 });
 
 /** Returns the duration options in milliseconds, with their defaults. Throws ConfigError for an invalid duration. */
-export function dedupWindows({
-  lease = LEASE,
-  retention = RETENTION,
+export function dedupDurations({
+  lease = DEFAULT_LEASE,
+  retention = DEFAULT_RETENTION,
   waitBudget = '25s',
   minimumHandlerTime = '5s',
 }: DedupOptions): Pick<DedupSettings, 'leaseMs' | 'retentionMs' | 'waitBudgetMs' | 'minimumHandlerMs'> {
@@ -133,5 +133,5 @@ export function checkStore(store: unknown, methods: readonly string[], example: 
 
 function checkOwner(owner: string): string {
   if (/^[!-~]{1,64}$/.test(owner)) return owner;
-  throw refused('The result of newId', owner, '1 to 64 printable ASCII characters without a space');
+  throw optionError('The result of newId', owner, '1 to 64 printable ASCII characters without a space');
 }

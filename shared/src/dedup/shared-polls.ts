@@ -10,7 +10,7 @@ import { inTime } from '../async/time-limit.ts';
 import { type Clock, type Moment, momentOf, sleep } from '../core/clock.ts';
 import type { ClaimAnswer, ClaimRequest, ClaimStore } from './claim-store.ts';
 
-export type Waited = Readonly<{
+export type PollResult = Readonly<{
   answer: ClaimAnswer;
   /** When the request that produced this result was sent. */
   sentAt: Moment;
@@ -18,17 +18,17 @@ export type Waited = Readonly<{
 
 export type SharedPolls = Readonly<{
   /**
-   * Polls until the key is free or done. At the time `until`, it returns the last `inProgress` result. Rejects if the
+   * Polls until the key is free or done. At the time `deadline`, it returns the last `inProgress` result. Rejects if the
    * store does.
    */
-  wait(request: ClaimRequest, first: Waited, until: number, signal: AbortSignal): Promise<Waited>;
+  wait(request: ClaimRequest, first: PollResult, deadline: number, signal: AbortSignal): Promise<PollResult>;
   /** Makes the waiting deliveries poll now, because a delivery in this process has finished with the key. */
   wake(key: string): void;
 }>;
 
-type Poll = { result: Promise<Waited | undefined>; hurry: AbortController };
+type Poll = { result: Promise<PollResult | undefined>; hurry: AbortController };
 
-const PAUSES = { minMs: 250, maxMs: 2_000 };
+const POLL_BACKOFF = { minMs: 250, maxMs: 2_000 };
 /** Added to the remaining lease, so that the next poll does not come just before it expires. */
 const MARGIN_MS = 10;
 
@@ -36,43 +36,48 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
   const polls = new Map<string, Poll>();
 
   /** Sleeps and then polls. Resolves with undefined if no time was left to poll. */
-  const poll = (request: ClaimRequest, pauseMs: number, until: number, signal: AbortSignal): Poll => {
+  const startPoll = (
+    request: ClaimRequest,
+    backoffMs: number,
+    deadline: number,
+    signal: AbortSignal,
+  ): Poll => {
     const { key } = request;
     const hurry = new AbortController();
-    const ask = async (): Promise<Waited | undefined> => {
+    const sleepAndClaim = async (): Promise<PollResult | undefined> => {
       try {
-        const left = until - clock.monotonic();
-        await sleep(clock, Math.min(pauseMs, left), AbortSignal.any([hurry.signal, signal]));
-        if (signal.aborted || clock.monotonic() >= until) return undefined;
+        const remainingMs = deadline - clock.monotonic();
+        await sleep(clock, Math.min(backoffMs, remainingMs), AbortSignal.any([hurry.signal, signal]));
+        if (signal.aborted || clock.monotonic() >= deadline) return undefined;
         const sentAt = momentOf(clock);
         return { answer: await store.claim(request), sentAt };
       } finally {
         polls.delete(key);
       }
     };
-    const started = { result: ask(), hurry };
-    polls.set(key, started);
-    return started;
+    const newPoll = { result: sleepAndClaim(), hurry };
+    polls.set(key, newPoll);
+    return newPoll;
   };
 
   return {
-    async wait(request, first, until, signal) {
+    async wait(request, first, deadline, signal) {
       let last = first;
-      for (let looks = 1; last.answer.kind === 'inProgress'; looks += 1) {
-        if (signal.aborted || clock.monotonic() >= until) return last;
-        const other = polls.get(request.key);
-        if (other === undefined) {
+      for (let pollCount = 1; last.answer.kind === 'inProgress'; pollCount += 1) {
+        if (signal.aborted || clock.monotonic() >= deadline) return last;
+        const activePoll = polls.get(request.key);
+        if (activePoll === undefined) {
           const { remainingMs } = last.answer;
-          const pauseMs = pauseAfter(looks, PAUSES);
+          const backoffMs = pauseAfter(pollCount, POLL_BACKOFF);
           // Zero means contention or rejected writes, and polling faster would make that worse.
-          const wantedMs = remainingMs > 0 ? Math.min(pauseMs, remainingMs + MARGIN_MS) : pauseMs;
-          const asked = await poll(request, wantedMs, until, signal).result;
-          if (asked === undefined) return last;
-          last = asked;
+          const delayMs = remainingMs > 0 ? Math.min(backoffMs, remainingMs + MARGIN_MS) : backoffMs;
+          const pollResult = await startPoll(request, delayMs, deadline, signal).result;
+          if (pollResult === undefined) return last;
+          last = pollResult;
         } else {
-          const shared = await inTime(clock, until - clock.monotonic(), signal, other.result);
-          if (shared !== undefined)
-            last = { answer: answerFor(shared.answer, request), sentAt: shared.sentAt };
+          const sharedResult = await inTime(clock, deadline - clock.monotonic(), signal, activePoll.result);
+          if (sharedResult !== undefined)
+            last = { answer: adaptClaimResult(sharedResult.answer, request), sentAt: sharedResult.sentAt };
         }
       }
       return last;
@@ -82,7 +87,7 @@ export function sharedPolls(store: ClaimStore, clock: Clock): SharedPolls {
 }
 
 /** Translates the result of another delivery's request for the same key into this delivery's result. */
-export function answerFor(answer: ClaimAnswer, { fingerprint, leaseMs }: ClaimRequest): ClaimAnswer {
+export function adaptClaimResult(answer: ClaimAnswer, { fingerprint, leaseMs }: ClaimRequest): ClaimAnswer {
   if (answer.kind === 'claimed') return { kind: 'inProgress', remainingMs: leaseMs };
   if (answer.kind !== 'duplicate' && answer.kind !== 'conflict') return answer;
   return { ...answer, kind: fingerprint.startsWith(answer.fingerprint) ? 'duplicate' : 'conflict' };

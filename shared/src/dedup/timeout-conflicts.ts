@@ -5,7 +5,7 @@
 import { pauseAfter } from '../async/backoff.ts';
 import { type Duration, formatDuration, toMilliseconds } from '../core/duration.ts';
 import type { SubscriptionWindows } from '../core/subscription-timeouts.ts';
-import { type DedupOptions, dedupWindows, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
+import { type DedupOptions, dedupDurations, SUBSCRIPTION_RETENTION_MS } from './settings.ts';
 import { checkOptions, duration, flag, number, oneOf, objectOf, text } from '../core/options.ts';
 
 /** The time limits of one consumer, which `checkTimeouts` compares. */
@@ -71,18 +71,18 @@ export type Quantity =
   | 'twice the p99 of a delivery';
 
 /** One side of a comparison: the quantity and its formatted value. */
-type Side = readonly [name: Quantity, value: string];
+type ComparisonOperand = readonly [name: Quantity, value: string];
 
 /** A rule about two values. `text` describes the consequence if the rule is broken. */
 export type Comparison = ConfigurationProblem &
-  Readonly<{ left: Side; must: '≥' | '>' | '='; right: Side; holds: boolean }>;
+  Readonly<{ left: ComparisonOperand; must: '≥' | '>' | '='; right: ComparisonOperand; holds: boolean }>;
 
-type Length = readonly [name: Quantity, milliseconds: number];
+type NamedDuration = readonly [name: Quantity, milliseconds: number];
 
-export const compareLengths = (
-  left: Length,
+export const compareDurations = (
+  left: NamedDuration,
   must: '≥' | '>',
-  right: Length,
+  right: NamedDuration,
 ): Omit<Comparison, keyof ConfigurationProblem> => ({
   left: [left[0], formatDuration(left[1])],
   must,
@@ -91,7 +91,7 @@ export const compareLengths = (
 });
 
 /** A store or a target that is down for less than this should not cost a message its attempts. */
-const OUTAGE_MS = 60_000;
+const TOLERATED_OUTAGE_MS = 60_000;
 
 /**
  * Checks a consumer's timeouts and retention periods against each other, and returns one entry per conflict. Throws
@@ -103,7 +103,7 @@ const OUTAGE_MS = 60_000;
  * }
  */
 export function checkTimeouts(windows: Windows): readonly ConfigurationProblem[] {
-  return compareWindows(windows).flatMap(({ code, text, holds }) => (holds ? [] : [{ code, text }]));
+  return compareTimeouts(windows).flatMap(({ code, text, holds }) => (holds ? [] : [{ code, text }]));
 }
 
 /**
@@ -117,7 +117,7 @@ export function checkWindows(windows: Windows): readonly ConfigurationProblem[] 
 }
 
 /** Like `checkTimeouts`, but also returns the comparisons that pass. */
-export function compareWindows(windows: Windows): readonly Comparison[] {
+export function compareTimeouts(windows: Windows): readonly Comparison[] {
   checkOptions<Windows>(
     windows,
     {
@@ -147,26 +147,30 @@ export function compareWindows(windows: Windows): readonly Comparison[] {
     'windows',
   );
   const { dedup, subscription = {}, deliveryType = 'push', evictionPolicy } = windows;
-  const known = {
-    timeoutMs: optional(windows.handlerTimeout, 'handlerTimeout'),
-    functionMs: optional(windows.functionTimeout, 'functionTimeout'),
+  const timeouts = {
+    timeoutMs: optionalMilliseconds(windows.handlerTimeout, 'handlerTimeout'),
+    functionMs: optionalMilliseconds(windows.functionTimeout, 'functionTimeout'),
     ackMs: deliveryType === 'push' ? subscription.ackDeadlineMs : undefined,
   };
-  const { leaseMs, retentionMs, waitBudgetMs, minimumHandlerMs } = dedupWindows(dedup ?? {});
-  const once = { leaseMs, retentionMs, waitMs: waitBudgetMs, minimumMs: minimumHandlerMs };
+  const { leaseMs, retentionMs, waitBudgetMs, minimumHandlerMs } = dedupDurations(dedup ?? {});
+  const dedupTimes = { leaseMs, retentionMs, waitMs: waitBudgetMs, minimumMs: minimumHandlerMs };
   return [
     ...(dedup === undefined
       ? []
-      : [...retention(once, subscription), ...repeats(once, windows), ...starts(known, once)]),
-    ...deadlines(known),
-    ...(dedup === undefined ? [] : inProgress(known, once, subscription)),
-    ...outage(subscription),
-    ...eviction(evictionPolicy),
+      : [
+          ...compareRetention(dedupTimes, subscription),
+          ...compareRepeatWindows(dedupTimes, windows),
+          ...compareMinimumHandlerTime(timeouts, dedupTimes),
+        ]),
+    ...compareDeadlines(timeouts),
+    ...(dedup === undefined ? [] : compareAttemptsDuringClaim(timeouts, dedupTimes, subscription)),
+    ...compareAttemptsDuringOutage(subscription),
+    ...compareEvictionPolicy(evictionPolicy),
   ];
 }
 
-type Once = Readonly<{ leaseMs: number; retentionMs: number; waitMs: number; minimumMs: number }>;
-type Known = Readonly<{
+type DedupTimes = Readonly<{ leaseMs: number; retentionMs: number; waitMs: number; minimumMs: number }>;
+type DeliveryTimeouts = Readonly<{
   timeoutMs: number | undefined;
   functionMs: number | undefined;
   /** Undefined if the ack deadline does not limit a delivery. */
@@ -174,73 +178,82 @@ type Known = Readonly<{
 }>;
 
 /** The longest that a snapshot lives, less the age of its oldest message: https://cloud.google.com/pubsub/docs/replay-overview */
-const SNAPSHOT_MS = 7 * 86_400_000;
+const MAX_SNAPSHOT_AGE_MS = 7 * 86_400_000;
 
-function* retention(
-  { retentionMs, leaseMs }: Once,
+function* compareRetention(
+  { retentionMs, leaseMs }: DedupTimes,
   { messageRetentionMs, topicRetentionMs = 0, hasSnapshots = false }: SubscriptionWindows,
 ): Generator<Comparison> {
-  const keptMs = messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS;
-  const whose =
+  const subscriptionRetentionMs = messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS;
+  const retentionSource =
     messageRetentionMs === undefined
       ? 'by default a subscription keeps messages'
       : 'the subscription keeps messages';
   yield {
     code: 'RETENTION_TOO_SHORT',
-    ...compareLengths(['record lifetime', retentionMs], '≥', ['message retention', keptMs]),
-    text: `The deduplication retention is ${formatDuration(retentionMs)}, but ${whose} for ${formatDuration(keptMs)}, so a late redelivery could run again. Set the retention to more than ${formatDuration(keptMs)}.`,
+    ...compareDurations(['record lifetime', retentionMs], '≥', [
+      'message retention',
+      subscriptionRetentionMs,
+    ]),
+    text: `The deduplication retention is ${formatDuration(retentionMs)}, but ${retentionSource} for ${formatDuration(subscriptionRetentionMs)}, so a late redelivery could run again. Set the retention to more than ${formatDuration(subscriptionRetentionMs)}.`,
   };
-  const snapshotMs = hasSnapshots ? SNAPSHOT_MS : 0;
+  const snapshotMs = hasSnapshots ? MAX_SNAPSHOT_AGE_MS : 0;
   const seekMs = Math.max(topicRetentionMs, snapshotMs);
   // Ordinary redeliveries were checked above.
-  if (keptMs < seekMs) {
-    const where =
+  if (subscriptionRetentionMs < seekMs) {
+    const seekSource =
       topicRetentionMs >= snapshotMs ? 'the topic keeps them' : 'there is a snapshot of the topic';
     yield {
       code: 'SEEK_OUTLIVES_RECORDS',
-      ...compareLengths(['record lifetime', retentionMs], '≥', ['reach of a seek', seekMs]),
-      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a seek can replay messages as old as ${formatDuration(seekMs)} (${where}). Messages whose record has expired would run again. Set the retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}.`,
+      ...compareDurations(['record lifetime', retentionMs], '≥', ['reach of a seek', seekMs]),
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a seek can replay messages as old as ${formatDuration(seekMs)} (${seekSource}). Messages whose record has expired would run again. Set the retention to more than ${formatDuration(seekMs)}, or seek no further back than ${formatDuration(retentionMs)}.`,
     };
   }
   yield {
     code: 'LEASE_TOO_LONG',
-    ...compareLengths(['record lifetime', retentionMs], '>', ['lease', leaseMs]),
+    ...compareDurations(['record lifetime', retentionMs], '>', ['lease', leaseMs]),
     text: `The lease is ${formatDuration(leaseMs)} and the retention is ${formatDuration(retentionMs)}, so a finished message is forgotten sooner than a claim expires. Set the lease below the retention.`,
   };
 }
 
-function* repeats({ retentionMs }: Once, windows: Windows): Generator<Comparison> {
+function* compareRepeatWindows({ retentionMs }: DedupTimes, windows: Windows): Generator<Comparison> {
   const { publisherRepeatsWithin = '0s', delaySpread = '0s', republisherOutage, subscription } = windows;
-  const record: Length = ['record lifetime', retentionMs];
-  const apartMs = toMilliseconds(publisherRepeatsWithin) + toMilliseconds(delaySpread);
-  if (apartMs > 0) {
-    const latestMs = apartMs + (subscription?.messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS);
+  const recordLifetime: NamedDuration = ['record lifetime', retentionMs];
+  const copyDelayMs = toMilliseconds(publisherRepeatsWithin) + toMilliseconds(delaySpread);
+  if (copyDelayMs > 0) {
+    const latestMs = copyDelayMs + (subscription?.messageRetentionMs ?? SUBSCRIPTION_RETENTION_MS);
     yield {
       code: 'REPEAT_OUTLIVES_RECORDS',
-      ...compareLengths(record, '≥', ['latest copy', latestMs]),
-      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(apartMs)} after the first and then wait in the subscription. That copy would run again. Set the retention to at least ${formatDuration(latestMs)}.`,
+      ...compareDurations(recordLifetime, '≥', ['latest copy', latestMs]),
+      text: `The deduplication retention is ${formatDuration(retentionMs)}, but a copy may be published ${formatDuration(copyDelayMs)} after the first and then wait in the subscription. That copy would run again. Set the retention to at least ${formatDuration(latestMs)}.`,
     };
   }
   if (republisherOutage !== undefined) {
     yield {
       code: 'TASK_OUTLIVES_RECORDS',
-      ...compareLengths(record, '≥', ['outage of the republisher', toMilliseconds(republisherOutage)]),
+      ...compareDurations(recordLifetime, '≥', [
+        'outage of the republisher',
+        toMilliseconds(republisherOutage),
+      ]),
       text: `The deduplication retention is ${formatDuration(retentionMs)}, but the republisher may be down for ${republisherOutage}. A message that it published just before the outage could run again afterward. Set the retention to at least ${republisherOutage}.`,
     };
   }
 }
 
-function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<Comparison> {
+function* compareMinimumHandlerTime(
+  { timeoutMs }: DeliveryTimeouts,
+  { minimumMs, waitMs }: DedupTimes,
+): Generator<Comparison> {
   if (timeoutMs === undefined) return;
   yield {
     code: 'NOTHING_STARTS',
-    ...compareLengths(['handler timeout', timeoutMs], '>', ['least time for a handler', minimumMs]),
+    ...compareDurations(['handler timeout', timeoutMs], '>', ['least time for a handler', minimumMs]),
     text: `minimumHandlerTime is ${formatDuration(minimumMs)}, but the handler timeout is ${formatDuration(timeoutMs)}, so no handler can ever start. Set minimumHandlerTime well below the handler timeout.`,
   };
   if (waitMs > 0 && minimumMs < timeoutMs) {
     yield {
       code: 'NO_TIME_TO_WAIT',
-      ...compareLengths(['handler timeout', timeoutMs], '≥', [
+      ...compareDurations(['handler timeout', timeoutMs], '≥', [
         'least time to wait and handle',
         minimumMs + Math.min(waitMs, minimumMs),
       ]),
@@ -249,11 +262,11 @@ function* starts({ timeoutMs }: Known, { minimumMs, waitMs }: Once): Generator<C
   }
 }
 
-function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparison> {
+function* compareDeadlines({ timeoutMs, functionMs, ackMs }: DeliveryTimeouts): Generator<Comparison> {
   if (timeoutMs !== undefined && functionMs !== undefined) {
     yield {
       code: 'FUNCTION_TIMEOUT_TOO_SHORT',
-      ...compareLengths(['function timeout', functionMs], '>', ['handler timeout', timeoutMs]),
+      ...compareDurations(['function timeout', functionMs], '>', ['handler timeout', timeoutMs]),
       text: `The platform ends a request after ${formatDuration(functionMs)}, but the handler timeout is ${formatDuration(timeoutMs)}. A slow handler is cut off, and its claim stays until the lease expires. Set the function's timeout above the handler timeout.`,
     };
   }
@@ -261,65 +274,68 @@ function* deadlines({ timeoutMs, functionMs, ackMs }: Known): Generator<Comparis
   if (timeoutMs !== undefined) {
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
-      ...compareLengths(['ack deadline', ackMs], '≥', ['handler timeout', timeoutMs]),
+      ...compareDurations(['ack deadline', ackMs], '≥', ['handler timeout', timeoutMs]),
       text: `The ack deadline is ${formatDuration(ackMs)}, but the handler timeout is ${formatDuration(timeoutMs)}. A slow message is redelivered while it is still running, which uses a delivery attempt. Set the ack deadline to at least ${formatDuration(timeoutMs)} (at most 10 minutes), or lower the handler timeout.`,
     };
   }
   if (timeoutMs === undefined && functionMs !== undefined) {
     yield {
       code: 'ACK_DEADLINE_TOO_SHORT',
-      ...compareLengths(['ack deadline', ackMs], '≥', ['function timeout', functionMs]),
+      ...compareDurations(['ack deadline', ackMs], '≥', ['function timeout', functionMs]),
       text: `The ack deadline is ${formatDuration(ackMs)}, but a request may take ${formatDuration(functionMs)}. A slow message is redelivered while it is still running. Set the ack deadline to at least ${formatDuration(functionMs)} (at most 10 minutes).`,
     };
   }
 }
 
-function* inProgress(
-  { timeoutMs, ackMs }: Known,
-  { leaseMs, waitMs, minimumMs }: Once,
+function* compareAttemptsDuringClaim(
+  { timeoutMs, ackMs }: DeliveryTimeouts,
+  { leaseMs, waitMs, minimumMs }: DedupTimes,
   { maxDeliveryAttempts, minimumBackoffMs = 0 }: SubscriptionWindows,
 ): Generator<Comparison> {
   if (maxDeliveryAttempts === undefined) return;
-  const room = Math.max(0, (timeoutMs ?? Number.POSITIVE_INFINITY) - minimumMs);
+  const maxWaitMs = Math.max(0, (timeoutMs ?? Number.POSITIVE_INFINITY) - minimumMs);
   // One nack cycle is the wait, limited by the timeout and the ack deadline, plus the backoff.
-  const roundMs = Math.max(1, Math.min(waitMs, room, ackMs ?? Number.POSITIVE_INFINITY) + minimumBackoffMs);
+  const nackCycleMs = Math.max(
+    1,
+    Math.min(waitMs, maxWaitMs, ackMs ?? Number.POSITIVE_INFINITY) + minimumBackoffMs,
+  );
   // After a crash a claim remains for a lease. A handler that outlives the ack deadline holds it for its whole time.
-  const outlives = ackMs !== undefined && timeoutMs !== undefined && ackMs < timeoutMs;
-  const heldMs = outlives ? Math.max(leaseMs, timeoutMs - ackMs) : leaseMs;
-  const used = 1 + Math.ceil(heldMs / roundMs);
+  const outlivesAckDeadline = ackMs !== undefined && timeoutMs !== undefined && ackMs < timeoutMs;
+  const heldMs = outlivesAckDeadline ? Math.max(leaseMs, timeoutMs - ackMs) : leaseMs;
+  const attemptsUsed = 1 + Math.ceil(heldMs / nackCycleMs);
   yield {
     code: 'DEAD_LETTERED_IN_PROGRESS',
     left: ['delivery attempts', String(maxDeliveryAttempts)],
     must: '>',
-    right: ['attempts during one claim', String(used)],
-    holds: maxDeliveryAttempts > used,
-    text: `A claim can last ${formatDuration(heldMs)}, and a waiting copy is redelivered every ${formatDuration(roundMs)}. That uses ${used} attempts, but the dead-letter policy allows ${maxDeliveryAttempts}, so a good message could be dead-lettered. Raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease.`,
+    right: ['attempts during one claim', String(attemptsUsed)],
+    holds: maxDeliveryAttempts > attemptsUsed,
+    text: `A claim can last ${formatDuration(heldMs)}, and a waiting copy is redelivered every ${formatDuration(nackCycleMs)}. That uses ${attemptsUsed} attempts, but the dead-letter policy allows ${maxDeliveryAttempts}, so a good message could be dead-lettered. Raise maxDeliveryAttempts, waitBudget or the minimum backoff, or shorten the lease.`,
   };
 }
 
-function* outage(subscription: SubscriptionWindows): Generator<Comparison> {
+function* compareAttemptsDuringOutage(subscription: SubscriptionWindows): Generator<Comparison> {
   const { maxDeliveryAttempts } = subscription;
   if (maxDeliveryAttempts === undefined) return;
-  const outageMs = backoffs(subscription, maxDeliveryAttempts - 1);
+  const outageMs = totalBackoffMs(subscription, maxDeliveryAttempts - 1);
   yield {
     code: 'DEAD_LETTERED_IN_OUTAGE',
-    ...compareLengths(['pauses of all attempts', outageMs], '≥', ['a short outage', OUTAGE_MS]),
+    ...compareDurations(['pauses of all attempts', outageMs], '≥', ['a short outage', TOLERATED_OUTAGE_MS]),
     text: `The subscription's ${maxDeliveryAttempts} delivery attempts span only ${formatDuration(outageMs)}. A longer outage of the store or the target dead-letters good messages. Set a retry policy (minimum backoff 10s, maximum 600s), or allow more attempts.`,
   };
 }
 
 /** The total backoff of Pub/Sub's retry policy: https://cloud.google.com/pubsub/docs/handling-failures */
-function backoffs(
+function totalBackoffMs(
   { minimumBackoffMs = 0, maximumBackoffMs = 600_000 }: SubscriptionWindows,
-  pauses: number,
+  retryCount: number,
 ): number {
   let sum = 0;
-  for (let pause = 0; pause < pauses; pause += 1)
-    sum += pauseAfter(pause + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
+  for (let retryIndex = 0; retryIndex < retryCount; retryIndex += 1)
+    sum += pauseAfter(retryIndex + 1, { minMs: minimumBackoffMs, maxMs: maximumBackoffMs });
   return sum;
 }
 
-function* eviction(policy: string | undefined): Generator<Comparison> {
+function* compareEvictionPolicy(policy: string | undefined): Generator<Comparison> {
   if (policy === undefined) return;
   yield {
     code: 'RECORDS_EVICTED',
@@ -331,5 +347,5 @@ function* eviction(policy: string | undefined): Generator<Comparison> {
   };
 }
 
-const optional = (value: Duration | undefined, name: string): number | undefined =>
+const optionalMilliseconds = (value: Duration | undefined, name: string): number | undefined =>
   value === undefined ? undefined : toMilliseconds(value, name);

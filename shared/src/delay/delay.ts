@@ -8,9 +8,9 @@
  * an hour in Cloud Tasks). A later redelivery, or one after the due time, delivers the message again with the same
  * `dedupId`. A ledger entry prevents that too (ledger-scheduler.ts).
  */
-import { parseDeliveryOptions, refuseSchedule, type DeliveryOptions } from '../core/attributes.ts';
+import { parseDeliveryOptions, rejectSchedule, type DeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import type { Context, Handler, Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { ack } from '../core/outcome.ts';
@@ -19,7 +19,7 @@ import type { PayloadStore } from '../payload/payload-store.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { encodeTask } from '../tasks/claim-check.ts';
-import { MAX_TASK_BYTES, taskBytes, checkRoom } from '../tasks/task-options.ts';
+import { MAX_TASK_BYTES, checkTaskBytes, checkAboveOverhead } from '../tasks/task-options.ts';
 import { composeDelayed, composeDue, messageKey, warnOfDropped } from '../tasks/compose-delayed.ts';
 import { ledgerScheduler } from './ledger-scheduler.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
@@ -75,7 +75,7 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
   checkOptions<DelayOptions>(options, {
     clock: aClock,
     topic: required(fullTopic),
-    maxTaskBytes: taskBytes,
+    maxTaskBytes: checkTaskBytes,
     payloads: somePayloads,
     ledger: aLedger,
     ledgerFor: oneOf('keys', 'all'),
@@ -88,18 +88,18 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
     ledger,
     ledgerFor = 'keys',
   } = options;
-  checkRoom(maxTaskBytes, queue);
+  checkAboveOverhead(maxTaskBytes, queue);
   if (ledger === undefined && options.ledgerFor !== undefined)
-    throw refused('ledgerFor', ledgerFor, 'no value, because the ledger option is not set');
+    throw optionError('ledgerFor', ledgerFor, 'no value, because the ledger option is not set');
 
-  const viaLedger =
+  const scheduleInLedger =
     ledger === undefined
       ? undefined
       : ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
-  const isLedgered = ({ scheduleKey, deliverAtMs }: DeliveryOptions): boolean =>
+  const needsLedger = ({ scheduleKey, deliverAtMs }: DeliveryOptions): boolean =>
     scheduleKey !== undefined || (ledgerFor === 'all' && deliverAtMs !== undefined);
 
-  const time = agreedTime(clock);
+  const agreedClock = agreedTime(clock);
 
   const schedule = async (
     message: Message,
@@ -115,24 +115,24 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
     });
     warnOfDropped(message, context, composed);
     // Prefer the agreed time: a fast local clock could exceed the queue's scheduling limit.
-    const scheduleTimeMs = scheduleTimeFor(dueTimeMs, time.nowMs() ?? clock.now());
+    const scheduleTimeMs = scheduleTimeFor(dueTimeMs, agreedClock.nowMs() ?? clock.now());
     const encoding = { queue, payloads, maxTaskBytes, plain: composed.plain };
     const task = await encodeTask({ ...composed.delayed, scheduleTimeMs }, encoding);
     const answer = await queue.create(task, { deadline: context.deadline, signal: context.signal });
     context.log.info('scheduled', { messageId: message.id, task: task.name, topic, dueTimeMs, answer });
   };
 
-  const stage =
+  const middleware =
     (next: Handler): Handler =>
     async (message, context) => {
-      time.saw(message);
+      agreedClock.saw(message);
       const deliveryOptions = parseDeliveryOptions(message);
-      if (viaLedger === undefined) refuseSchedule(deliveryOptions);
-      else if (isLedgered(deliveryOptions)) return viaLedger(message, context, deliveryOptions);
+      if (scheduleInLedger === undefined) rejectSchedule(deliveryOptions);
+      else if (needsLedger(deliveryOptions)) return scheduleInLedger(message, context, deliveryOptions);
       // A redelivery may take the other branch, so both branches need the same identity.
       const dedupId = dedupIdOf(message, context);
       const dueTimeMs = deliveryOptions.deliverAtMs;
-      if (dueTimeMs === undefined || dueTimeMs <= (time.nowMs() ?? -Infinity)) {
+      if (dueTimeMs === undefined || dueTimeMs <= (agreedClock.nowMs() ?? -Infinity)) {
         const due = composeDue(message, dedupId, context);
         warnOfDropped(message, context, due);
         return next(due.message, context);
@@ -140,5 +140,5 @@ export function delay(queue: TaskQueue, options: DelayOptions): Middleware {
       await schedule(message, context, dueTimeMs, dedupId);
       return ack('scheduled');
     };
-  return (next) => observeStage('later', stage(next));
+  return (next) => observeStage('later', middleware(next));
 }

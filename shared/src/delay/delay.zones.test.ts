@@ -11,7 +11,7 @@ import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { delay } from './delay.ts';
 import { memoryTasks } from '../tasks/memory.ts';
-import { LONGEST_HOP_MS } from '../tasks/timing.ts';
+import { MAX_HOP_MS } from '../tasks/timing.ts';
 
 /** Each zone's January offset in minutes west of Greenwich, used to verify that the zone took effect. */
 const ZONES = { UTC: 0, 'America/New_York': 300, 'Asia/Kolkata': -330 };
@@ -125,11 +125,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     }
     // With an explicit offset, an hour that daylight saving time skips or repeats is unambiguous.
     for (const text of ['2026-03-29T02:30:00+01:00', '2026-10-25T02:30:00Z']) {
-      assert.deepEqual(
-        await deliver({ deliverAt: text }),
-        [ack('scheduled'), PUBLISHED + LONGEST_HOP_MS],
-        text,
-      );
+      assert.deepEqual(await deliver({ deliverAt: text }), [ack('scheduled'), PUBLISHED + MAX_HOP_MS], text);
     }
   });
 
@@ -140,7 +136,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
       for (const seconds of [2_591_999, 2_592_000, 2_592_001, 7_776_000, 315_360_000]) {
         const [outcome, scheduled] = await deliver({ delay: String(seconds) }, skewMs);
         assert.deepEqual(outcome, ack('scheduled'));
-        assert.equal(scheduled, PUBLISHED + LONGEST_HOP_MS);
+        assert.equal(scheduled, PUBLISHED + MAX_HOP_MS);
       }
       const [, scheduled] = await deliver({ delay: String(29.5 * 86_400) }, skewMs);
       assert.equal(scheduled, PUBLISHED + 29.5 * 86_400_000);

@@ -2,21 +2,21 @@
  * The republisher's ledger transitions: scheduled → firing → delivered. A task publishes only after a transaction has
  * confirmed that its entry is current, so an earlier cancellation or replacement always wins.
  *
- * A crash after the publish leaves the entry in `firing`. When the lease expires, the message is published again with
+ * A crash after the publish leaves the entry in `createScheduleFiring`. When the lease expires, the message is published again with
  * the same `dedupId`.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, elapsedMs, momentOf } from '../core/clock.ts';
-import { leaseLost, refused, TransientError } from '../core/errors.ts';
+import { leaseLost, optionError, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { fireTask, markDeadLettered, markDelivered } from '../schedules/decide.ts';
-import { isPending, PUBLISH_MS } from '../schedules/entry.ts';
+import { isPending, PUBLISH_TIMEOUT_MS } from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
 /** Permission to publish. For a task without a ledger entry, both methods do nothing. */
-type Fired = Readonly<{
+type PublishPermit = Readonly<{
   /** The message to publish: the task's own, or a newer one of the same debounced burst. */
   delayed: Delayed;
   /** Throws if the lease on the entry has expired. Call it just before publishing. */
@@ -25,26 +25,26 @@ type Fired = Readonly<{
   delivered(): Promise<void>;
 }>;
 
-export type Firing = Readonly<{
+export type ScheduleFiring = Readonly<{
   /** Returns whether the task belongs to the key's current schedule. Call it before creating a follow-up task. */
   isCurrent(delayed: Delayed, log: Log): Promise<boolean>;
   /** Returns undefined if the task is outdated. Throws if another run of the task may be publishing. */
-  fire(delayed: Delayed, log: Log): Promise<Fired | undefined>;
+  fire(delayed: Delayed, log: Log): Promise<PublishPermit | undefined>;
   /** Ends the entry after a confirmed dead letter, so that the sweep creates no further task. */
   deadLettered(delayed: Delayed): Promise<void>;
 }>;
 
 /** Throws ConfigError if `publishMs` exceeds the publish time that replacements and cancellations allow for. */
-export function firing(
+export function createScheduleFiring(
   ledger: Ledger | undefined,
   clock: Clock,
   publishMs: number,
   newToken: () => string = randomUUID,
-): Firing {
-  if (ledger !== undefined && publishMs > PUBLISH_MS) {
-    throw refused('publishTimeout', `${publishMs}ms`, `at most ${PUBLISH_MS}ms with a ledger`);
+): ScheduleFiring {
+  if (ledger !== undefined && publishMs > PUBLISH_TIMEOUT_MS) {
+    throw optionError('publishTimeout', `${publishMs}ms`, `at most ${PUBLISH_TIMEOUT_MS}ms with a ledger`);
   }
-  const needed = (): Ledger => {
+  const requireLedger = (): Ledger => {
     if (ledger !== undefined) return ledger;
     // Publishing could deliver a canceled message, and dropping it could lose one.
     throw new TransientError(
@@ -55,24 +55,24 @@ export function firing(
   return {
     async isCurrent({ entry }, log) {
       if (entry === undefined) return true;
-      const { entry: current } = await needed().read(entry.id);
+      const { entry: current } = await requireLedger().read(entry.id);
       const isCurrent = current?.generation === entry.generation && isPending(current);
-      if (!isCurrent) dropped(log, entry.generation);
+      if (!isCurrent) recordDroppedTask(log, entry.generation);
       return isCurrent;
     },
 
     async fire(delayed, log) {
       const { entry } = delayed;
-      if (entry === undefined) return { ...UNRECORDED, delayed };
+      if (entry === undefined) return { ...NO_LEDGER_PERMIT, delayed };
       const { id, generation } = entry;
-      const { change, times } = needed();
+      const { change, times } = requireLedger();
       const token = newToken();
       // Measured before the request, so the local lease expires before the store's lease does.
       const sentAt = momentOf(clock);
-      const run = { generation, token, leaseMs: times.firingLeaseMs };
-      const { answer } = await change(id, fireTask(delayed, run));
+      const leaseRequest = { generation, token, leaseMs: times.firingLeaseMs };
+      const { answer } = await change(id, fireTask(delayed, leaseRequest));
       if (answer === 'drop') {
-        dropped(log, generation);
+        recordDroppedTask(log, generation);
         return undefined;
       }
       if (answer === 'busy') {
@@ -88,27 +88,27 @@ export function firing(
           throw leaseLost('The lease on the schedule expired before the publish began.');
         },
         async delivered() {
-          await change(id, markDelivered({ ...run, ...answer.entry }));
-          countAnswer('delivered');
+          await change(id, markDelivered({ ...leaseRequest, ...answer.entry }));
+          countScheduleResult('delivered');
         },
       };
     },
 
     async deadLettered({ entry }) {
       if (entry === undefined) return;
-      await needed().change(entry.id, markDeadLettered(entry));
-      countAnswer('deadLettered');
+      await requireLedger().change(entry.id, markDeadLettered(entry));
+      countScheduleResult('deadLettered');
     },
   };
 }
 
-const UNRECORDED = { assertLease: () => undefined, delivered: () => Promise.resolve() };
+const NO_LEDGER_PERMIT = { assertLease: () => undefined, delivered: () => Promise.resolve() };
 
 /** Records a task whose schedule was already replaced, canceled or delivered. */
-function dropped(log: Log, generation: string): void {
-  countAnswer('dropped');
+function recordDroppedTask(log: Log, generation: string): void {
+  countScheduleResult('dropped');
   log.info('Dropped a task whose schedule was already replaced, canceled or delivered.', { generation });
 }
 
-const countAnswer = (answer: string): void =>
-  count('schedules', { [ATTR.consumer]: 'republisher', [ATTR.answer]: answer });
+const countScheduleResult = (result: string): void =>
+  count('schedules', { [ATTR.consumer]: 'republisher', [ATTR.answer]: result });

@@ -25,8 +25,8 @@ import { forwardedIdOf } from '../publish/position.ts';
 import {
   cancelByMessage,
   type Decision,
-  lookByMessage,
-  markRefused,
+  previewSchedule,
+  markRejected,
   scheduleByMessage,
   type Scheduled,
   type ScheduleRule,
@@ -41,7 +41,7 @@ import { composeDelayed, messageKey, warnOfDropped } from '../tasks/compose-dela
 import type { Delayed } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 
-export type LedgerSchedulerParts = Readonly<{
+export type LedgerSchedulerOptions = Readonly<{
   ledger: Ledger;
   clock: Clock;
   topic: string;
@@ -51,34 +51,34 @@ export type LedgerSchedulerParts = Readonly<{
 }>;
 
 /** For debounce: the rule that sets the due time, how far ahead that can be, and the position of the message. */
-type Debounced = Readonly<{ rule: ScheduleRule; waitMs: number; position: Version }>;
+type DebounceOptions = Readonly<{ rule: ScheduleRule; waitMs: number; position: Version }>;
 
-type Asked = Parameters<typeof scheduleByMessage>[0];
+type ScheduleRequest = Parameters<typeof scheduleByMessage>[0];
 
 /** How often to retry if the queue is rejecting concurrent deliveries of the same message. */
-const ROUNDS = 3;
+const MAX_ATTEMPTS = 3;
 
 export type LedgerScheduler = (
   message: Message,
   context: Context,
   deliveryOptions: DeliveryOptions,
-  burst?: Debounced,
+  debounce?: DebounceOptions,
 ) => Promise<Outcome>;
 
 /** The returned function passes on errors from the ledger, the payload store and the queue. */
-export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): LedgerScheduler {
-  const { ledger, clock, topic, payloads, newGeneration = randomUUID } = parts;
-  const maxTaskBytes = Math.min(parts.maxTaskBytes, MAX_ENTRY_BYTES);
+export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerOptions): LedgerScheduler {
+  const { ledger, clock, topic, payloads, newGeneration = randomUUID } = options;
+  const maxTaskBytes = Math.min(options.maxTaskBytes, MAX_ENTRY_BYTES);
 
   const cancel = async (message: Message, context: Context, ref: ScheduleRef): Promise<Outcome> => {
-    const asked = { ref, version: versionOf(message, context), generation: newGeneration() };
-    const { answer, released } = await ledger.change(entryId(ref), cancelByMessage(asked));
+    const request = { ref, version: versionOf(message, context), generation: newGeneration() };
+    const { answer, released } = await ledger.change(entryId(ref), cancelByMessage(request));
     if (released !== undefined) await payloads?.done(released);
     countAndLog(context, answer, { messageId: message.id });
     return ack(answer === 'cancelled' ? 'cancelled' : 'stale');
   };
 
-  const create = async (entry: Entry, context: Context): Promise<string> => {
+  const createTask = async (entry: Entry, context: Context): Promise<string> => {
     try {
       const limits = { deadline: context.deadline, signal: context.signal };
       const { task } = await enqueue(queue, clock, entry, limits);
@@ -86,10 +86,10 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     } catch (error) {
       if (error instanceof PermanentError) {
         // The message will be dead-lettered, so the sweep must stop retrying it.
-        const { answer, released } = await ledger.change(entryId(entry.ref), markRefused(entry));
+        const { answer, released } = await ledger.change(entryId(entry.ref), markRejected(entry));
         if (answer === 'refused')
           count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: answer });
-        await free(payloads, released);
+        await releasePayload(payloads, released);
       }
       throw error;
     }
@@ -98,30 +98,30 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
   /** Schedules a large message, and releases a stored payload that turns out to be unused. */
   const scheduleLarge = async (
     id: string,
-    asked: Asked,
+    request: ScheduleRequest,
     encoding: TaskEncoding & Readonly<{ plain: Message }>,
-    burst: Debounced | undefined,
+    debounce: DebounceOptions | undefined,
   ): Promise<Decision<Scheduled>> => {
-    const { version, delayed } = asked;
+    const { version, delayed } = request;
     // A stale debounced message may be the one that is being delivered. If it is not, its payload expires.
-    const mayRelease = burst === undefined;
-    const ownerAfter = (after: string): string =>
+    const mayRelease = debounce === undefined;
+    const payloadOwnerFor = (after: string): string =>
       hashOf('entry', id, topic, String(version.atMs), version.id, after);
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const { answer: look } = await ledger.change(id, lookByMessage(asked, burst?.rule));
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+      const { answer: preview } = await ledger.change(id, previewSchedule(request, debounce?.rule));
       // An earlier delivery may have stored the payload and crashed before writing the entry.
-      if (look === 'stale' && mayRelease)
-        return { answer: look, released: payloadRefOf(delayed, ownerAfter(''), encoding.plain) };
-      if (typeof look === 'string' || look.kind === 'enqueue') return { answer: look };
-      const { after } = look;
-      const ready = await offload(delayed, { ...encoding, owner: ownerAfter(after) });
+      if (preview === 'stale' && mayRelease)
+        return { answer: preview, released: payloadRefOf(delayed, payloadOwnerFor(''), encoding.plain) };
+      if (typeof preview === 'string' || preview.kind === 'enqueue') return { answer: preview };
+      const { after } = preview;
+      const offloaded = await offload(delayed, { ...encoding, owner: payloadOwnerFor(after) });
       const decision = await ledger.change(
         id,
-        scheduleStored({ ...asked, delayed: ready }, after, burst?.rule),
+        scheduleStored({ ...request, delayed: offloaded }, after, debounce?.rule),
       );
       const { answer, ...rest } = decision;
       if (answer === 'again') continue;
-      const unused = mayRelease ? await unusedOf(id, ready.payload, answer) : undefined;
+      const unused = mayRelease ? await findUnusedPayload(id, offloaded.payload, answer) : undefined;
       return { answer, ...rest, ...(unused !== undefined && { released: unused }) };
     }
     throw new TransientError(
@@ -131,13 +131,13 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
   };
 
   /** Returns the stored payload if no entry refers to it. */
-  const unusedOf = async (
+  const findUnusedPayload = async (
     id: string,
     stored: Delayed['payload'],
-    answer: Scheduled,
+    result: Scheduled,
   ): Promise<Delayed['payload']> => {
-    if (answer === 'stale') return stored;
-    const { entry } = answer === 'settled' ? await ledger.read(id) : answer;
+    if (result === 'stale') return stored;
+    const { entry } = result === 'settled' ? await ledger.read(id) : result;
     return entry?.delayed?.payload?.id === stored?.id ? undefined : stored;
   };
 
@@ -146,19 +146,22 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     context: Context,
     ref: ScheduleRef,
     dueTimeMs: number,
-    burst?: Debounced,
+    debounce?: DebounceOptions,
   ): Promise<Outcome> => {
     const id = entryId(ref);
     const generation = newGeneration();
     const dedupId = dedupIdOf(message, context);
-    const unkeyed = { ...message, attributes: without(message.attributes, [ATTRIBUTE.scheduleKey]) };
-    const composed = composeDelayed(unkeyed, {
+    const withoutScheduleKey = {
+      ...message,
+      attributes: without(message.attributes, [ATTRIBUTE.scheduleKey]),
+    };
+    const composed = composeDelayed(withoutScheduleKey, {
       key: id,
       topic,
       dueTimeMs,
       dedupId,
       entry: { id, generation },
-      ...(burst && { debounceMs: burst.position.atMs }),
+      ...(debounce && { debounceMs: debounce.position.atMs }),
     });
     warnOfDropped(message, context, composed);
     // An oversized message is rejected before anything is written to the ledger.
@@ -166,21 +169,24 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     // A payload is kept from the due time on, and a message from a backlog is due long after it was published.
     const delayed = {
       ...composed.delayed,
-      ...(burst && { dueTimeMs: Math.ceil(clock.now()) + burst.waitMs }),
+      ...(debounce && { dueTimeMs: Math.ceil(clock.now()) + debounce.waitMs }),
     };
-    const asked = { ref, version: versionOf(message, context), generation, delayed };
-    const small = withinLimit(delayed, encoding);
+    const request = { ref, version: versionOf(message, context), generation, delayed };
+    const inlineMessage = withinLimit(delayed, encoding);
     const { answer, released, replaced } =
-      small === undefined
-        ? await scheduleLarge(id, asked, encoding, burst)
-        : await ledger.change(id, (burst?.rule ?? scheduleByMessage)({ ...asked, delayed: small }));
-    await free(payloads, released);
+      inlineMessage === undefined
+        ? await scheduleLarge(id, request, encoding, debounce)
+        : await ledger.change(
+            id,
+            (debounce?.rule ?? scheduleByMessage)({ ...request, delayed: inlineMessage }),
+          );
+    await releasePayload(payloads, released);
     const current = typeof answer === 'string' ? undefined : answer.entry;
     if (current === undefined) {
       countAndLog(context, 'stale', { messageId: message.id });
       return ack(answer === 'settled' ? 'duplicate' : 'stale');
     }
-    const task = await create(current, context);
+    const task = await createTask(current, context);
     if (replaced) count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: 'replaced' });
     countAndLog(context, 'scheduled', {
       messageId: message.id,
@@ -191,7 +197,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     return ack('scheduled');
   };
 
-  return (message, context, { scheduleKey, cancel: isCancel, deliverAtMs }, burst) => {
+  return (message, context, { scheduleKey, cancel: isCancel, deliverAtMs }, debounce) => {
     const { consumer, source } = context;
     if (scheduleKey === undefined) {
       const ref = { consumer, source, identity: messageKey(message, context) };
@@ -200,7 +206,7 @@ export function ledgerScheduler(queue: TaskQueue, parts: LedgerSchedulerParts): 
     const ref = { consumer, source, key: scheduleKey };
     if (isCancel) return cancel(message, context, ref);
     // Without a delay, the publish time is the due time, which is the same for every redelivery.
-    return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime(), burst);
+    return schedule(message, context, ref, deliverAtMs ?? message.publishTime.getTime(), debounce);
   };
 }
 
@@ -219,11 +225,14 @@ function versionOf(message: Message, { source, isReturn }: Context): Version {
   return { atMs, id: ids.map((id) => id.padStart(ID_DIGITS, '0')).join('') };
 }
 
-async function free(payloads: PayloadStore | undefined, payload: Delayed['payload']): Promise<void> {
+async function releasePayload(
+  payloads: PayloadStore | undefined,
+  payload: Delayed['payload'],
+): Promise<void> {
   if (payload !== undefined) await payloads?.done(payload);
 }
 
-function countAndLog(context: Context, answer: string, fields: LogFields): void {
-  count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: answer });
-  context.log.info(answer, fields);
+function countAndLog(context: Context, result: string, fields: LogFields): void {
+  count('schedules', { [ATTR.consumer]: context.consumer, [ATTR.answer]: result });
+  context.log.info(result, fields);
 }

@@ -8,7 +8,7 @@ import { ATTRIBUTE } from '../core/attributes.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
-import { load as loadPayload } from '../tasks/claim-check.ts';
+import { loadPayload } from '../tasks/claim-check.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 
 export type MessageLoader = Readonly<{
@@ -21,16 +21,20 @@ export type MessageLoader = Readonly<{
   done(delayed: Delayed, log: Log): Promise<void>;
 }>;
 
-const LOST: ReadonlySet<string> = new Set(['PAYLOAD_MISSING', 'PAYLOAD_DAMAGED', 'UNREADABLE_MESSAGE']);
+const PAYLOAD_LOST_CODES: ReadonlySet<string> = new Set([
+  'PAYLOAD_MISSING',
+  'PAYLOAD_DAMAGED',
+  'UNREADABLE_MESSAGE',
+]);
 
 /** Returns whether the payload is permanently unavailable. */
-export const isPayloadLost = (error: unknown): boolean => LOST.has(codeOf(error));
+export const isPayloadLost = (error: unknown): boolean => PAYLOAD_LOST_CODES.has(codeOf(error));
 
 /** Debounce sets these attributes on the task after the payload is stored. */
-const TIMES: readonly string[] = [ATTRIBUTE.deliveredAfter, ATTRIBUTE.debounceTime];
+const TIME_ATTRIBUTES: readonly string[] = [ATTRIBUTE.deliveredAfter, ATTRIBUTE.debounceTime];
 
-function withTimesOf(task: Delayed, loaded: Delayed): Delayed {
-  const times = Object.entries(task.message.attributes).filter(([name]) => TIMES.includes(name));
+function withTaskTimeAttributes(task: Delayed, loaded: Delayed): Delayed {
+  const times = Object.entries(task.message.attributes).filter(([name]) => TIME_ATTRIBUTES.includes(name));
   const attributes = { ...loaded.message.attributes, ...Object.fromEntries(times) };
   return { ...loaded, message: { ...loaded.message, attributes } };
 }
@@ -41,7 +45,7 @@ export function messageLoader(payloads: PayloadStore | undefined): MessageLoader
       const loaded = await loadPayload(delayed, payloads);
       return loaded.payload === undefined || loaded.entry === undefined
         ? loaded
-        : withTimesOf(delayed, loaded);
+        : withTaskTimeAttributes(delayed, loaded);
     } catch (error) {
       if (codeOf(error) !== 'PAYLOAD_DONE') throw error;
       log.info('An earlier run already finished this task.', {

@@ -10,7 +10,7 @@ import { contextFor } from '../core/context.ts';
 import { sleep, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { parseDeliveryOptions } from '../core/attributes.ts';
-import { codeOf, faultOf, refused, textOf, TransientError } from '../core/errors.ts';
+import { codeOf, faultOf, optionError, textOf, TransientError } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Middleware } from '../core/handler.ts';
 import { hashOf } from '../core/hash.ts';
@@ -24,13 +24,13 @@ import { schemaAttributes } from '../publish/schema.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count, record } from '../telemetry/instruments.ts';
 import { observePublish, observeRepublish } from '../telemetry/stages.ts';
-import { firing } from './fire.ts';
-import { answer, NOT_ALLOWED, report, type TaskAnswer } from './task-answer.ts';
+import { createScheduleFiring } from './fire.ts';
+import { toTaskResponse, TOPIC_NOT_ALLOWED_CODE, logTaskFailure, type TaskAnswer } from './task-answer.ts';
 import { type Delayed, decodeDelayed, taskFor } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { nextStep, scheduleTimeFor } from '../tasks/timing.ts';
 import { isPayloadLost, messageLoader } from './message-loader.ts';
-import { withTimeLimit, noAnswer } from '../async/time-limit.ts';
+import { withTimeLimit, timeoutError } from '../async/time-limit.ts';
 import {
   callable,
   checkOptions,
@@ -45,7 +45,7 @@ import {
   required,
   signal,
   taskQueue as aQueue,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 /** The dependencies of `republish`. */
@@ -97,7 +97,7 @@ export type TaskRequest = Readonly<{
 const MAX_TIME_CHECKS = 10;
 
 /** The delay of a replacement task. It is longer than the queue's first retry delays. */
-const REPLACED_PAUSE_MS = 60_000;
+const REPLACEMENT_DELAY_MS = 60_000;
 
 /**
  * Returns the request handler of a republisher, which never rejects. Throws ConfigError for an invalid option.
@@ -129,7 +129,7 @@ export function republish(
     ledger: aLedger,
     allowedTopics: required(listOf(fullTopic, 'a list of topics')),
     publishTimeout: durationFrom('1ms'),
-    maxAttempts: whole(1),
+    maxAttempts: integer(1),
     stop: signal,
   });
   const { publisher, queue, deadLetters } = ports;
@@ -137,24 +137,24 @@ export function republish(
   const { allowedTopics, publishTimeout = '30s', maxAttempts, stop = new AbortController().signal } = options;
   const timeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   const messages = messageLoader(payloads);
-  const schedules = firing(ledger, clock, timeoutMs);
-  if (allowedTopics.length === 0) throw refused('allowedTopics', allowedTopics, 'at least one topic');
+  const schedules = createScheduleFiring(ledger, clock, timeoutMs);
+  if (allowedTopics.length === 0) throw optionError('allowedTopics', allowedTopics, 'at least one topic');
 
   const publish = async ({ topic, message, dueTimeMs }: Delayed, log: Log): Promise<void> => {
     const { data, orderingKey } = message;
-    const ready = {
+    const outgoingMessage = {
       topic,
       data,
       attributes: { ...publishable(message.attributes), ...schemaAttributes(message.attributes) },
       ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
     };
-    checkOutgoing(ready);
-    const messageId = await observePublish(ready, message, LIMITS.messageBytes, (traced) =>
+    checkOutgoing(outgoingMessage);
+    const messageId = await observePublish(outgoingMessage, message, LIMITS.messageBytes, (traced) =>
       withTimeLimit(
         clock,
         timeoutMs,
         () => publisher.publish(traced),
-        () => noAnswer('the publish', timeoutMs),
+        () => timeoutError('the publish', timeoutMs),
       ),
     );
     // A due time before the publish time does not count as lateness.
@@ -164,24 +164,24 @@ export function republish(
   };
 
   const loadAndPublish = async (delayed: Delayed, log: Log): Promise<Outcome> => {
-    const fired = await schedules.fire(delayed, log);
-    if (fired !== undefined) {
+    const permit = await schedules.fire(delayed, log);
+    if (permit !== undefined) {
       try {
-        const loaded = await messages.load(fired.delayed, log);
-        fired.assertLease();
+        const loaded = await messages.load(permit.delayed, log);
+        permit.assertLease();
         if (loaded !== undefined) await publish(loaded, log);
       } catch (error) {
         // The dead letter must be the message that failed, which under debounce may not be the task's own.
-        if (fired.delayed === delayed || outcomeOf(error).kind !== 'deadLetter') throw error;
-        return loadAndDeadLetter(fired.delayed, error, log, false);
+        if (permit.delayed === delayed || outcomeOf(error).kind !== 'deadLetter') throw error;
+        return loadAndDeadLetter(permit.delayed, error, log, false);
       }
-      await fired.delivered();
+      await permit.delivered();
     }
-    await messages.done(fired?.delayed ?? delayed, log);
-    return ack(fired === undefined ? 'stale' : undefined);
+    await messages.done(permit?.delayed ?? delayed, log);
+    return ack(permit === undefined ? 'stale' : undefined);
   };
 
-  const next = async (delayed: Delayed, scheduleTimeMs: number, log: Log): Promise<Outcome> => {
+  const createFollowUpTask = async (delayed: Delayed, scheduleTimeMs: number, log: Log): Promise<Outcome> => {
     const hop = delayed.hop + 1;
     const task = taskFor({ ...delayed, scheduleTimeMs, hop });
     const answer = await queue.create(task, { signal: stop });
@@ -203,30 +203,30 @@ export function republish(
     }
     // The queue's clock has reached the task's time. A fast local clock could exceed the queue's scheduling limit.
     const nowMs = Math.min(clock.now(), etaMs ?? delayed.scheduleTimeMs);
-    return next(delayed, scheduleTimeFor(delayed.dueTimeMs, nowMs), log);
+    return createFollowUpTask(delayed, scheduleTimeFor(delayed.dueTimeMs, nowMs), log);
   };
 
-  const run = async (delayed: Delayed, etaMs: number | undefined, log: Log): Promise<Outcome> => {
+  const processTask = async (delayed: Delayed, etaMs: number | undefined, log: Log): Promise<Outcome> => {
     // Apply the same attribute validation as the middleware.
     parseDeliveryOptions(delayed.message);
     if (!allowedTopics.includes(delayed.topic)) {
       throw new TransientError(
-        NOT_ALLOWED,
+        TOPIC_NOT_ALLOWED_CODE,
         `The republisher may not publish to ${delayed.topic}. Add the topic to ALLOWED_TOPICS (the allowedTopics option), which has: ${allowedTopics.join(', ')}.`,
       );
     }
     const { dueTimeMs, scheduleTimeMs } = delayed;
-    const wake = { dueTimeMs, scheduleTimeMs, ...(etaMs !== undefined && { etaMs }) };
-    for (let look = 0; look < MAX_TIME_CHECKS; look += 1) {
-      const step = nextStep({ ...wake, nowMs: clock.now() });
+    const taskTimes = { dueTimeMs, scheduleTimeMs, ...(etaMs !== undefined && { etaMs }) };
+    for (let check = 0; check < MAX_TIME_CHECKS; check += 1) {
+      const step = nextStep({ ...taskTimes, nowMs: clock.now() });
       if (step.kind === 'publish') return loadAndPublish(delayed, log);
-      const pauseMs = step.kind === 'wait' ? step.milliseconds : step.restMs;
-      if (step.kind === 'reschedule' && pauseMs > 0) {
+      const sleepMs = step.kind === 'wait' ? step.milliseconds : step.restMs;
+      if (step.kind === 'reschedule' && sleepMs > 0) {
         log.warn('A task arrived early and will be rescheduled. Check the clock of this process.', {
           earlyMs: dueTimeMs - clock.now(),
         });
       }
-      if (pauseMs > 0) await sleep(clock, pauseMs, stop);
+      if (sleepMs > 0) await sleep(clock, sleepMs, stop);
       if (stop.aborted) throw new TransientError('STOPPING', 'The republisher is stopping.');
       if (step.kind === 'reschedule') return reschedule(delayed, etaMs, log);
     }
@@ -255,13 +255,13 @@ export function republish(
     delayed: Delayed,
     error: unknown,
     log: Log,
-    isLast: boolean,
+    isLastAttempt: boolean,
   ): Promise<Outcome> => {
     let loaded: Delayed | undefined = delayed;
     try {
       loaded = await messages.load(delayed, log);
     } catch (failure) {
-      if (!isLast && !isPayloadLost(failure)) return retry(failure);
+      if (!isLastAttempt && !isPayloadLost(failure)) return retry(failure);
     }
     if (loaded === undefined) return ack();
     const outcome = await publishDeadLetter(loaded.message, error, log);
@@ -272,9 +272,9 @@ export function republish(
   };
 
   /** Replaces a task that is about to run out of attempts although its message is not at fault. */
-  const replace = async (delayed: Delayed, log: Log): Promise<Outcome | undefined> => {
+  const replaceTask = async (delayed: Delayed, log: Log): Promise<Outcome | undefined> => {
     try {
-      return await next(delayed, clock.now() + REPLACED_PAUSE_MS, log);
+      return await createFollowUpTask(delayed, clock.now() + REPLACEMENT_DELAY_MS, log);
     } catch (error) {
       const fields = { topic: delayed.topic, code: codeOf(error), error: textOf(error) };
       log.warn('Could not replace the task before its last attempt.', fields);
@@ -286,36 +286,37 @@ export function republish(
     delayed: Delayed,
     etaMs: number | undefined,
     log: Log,
-    isLast: boolean,
+    isLastAttempt: boolean,
   ): Promise<Outcome> => {
-    const outcome = await run(delayed, etaMs, log).catch(outcomeOf);
+    const outcome = await processTask(delayed, etaMs, log).catch(outcomeOf);
     if (outcome.kind === 'ack' || (outcome.kind === 'deadLetter' && outcome.published)) return outcome;
-    if (outcome.kind === 'deadLetter') return loadAndDeadLetter(delayed, outcome.error, log, isLast);
+    if (outcome.kind === 'deadLetter') return loadAndDeadLetter(delayed, outcome.error, log, isLastAttempt);
     // If the task has a ledger entry, the sweep recreates it.
-    if (!isLast || delayed.entry !== undefined) return outcome;
-    const other = faultOf(outcome.error) === 'message' ? undefined : await replace(delayed, log);
-    return other ?? loadAndDeadLetter(delayed, outcome.error, log, isLast);
+    if (!isLastAttempt || delayed.entry !== undefined) return outcome;
+    const replacementOutcome =
+      faultOf(outcome.error) === 'message' ? undefined : await replaceTask(delayed, log);
+    return replacementOutcome ?? loadAndDeadLetter(delayed, outcome.error, log, isLastAttempt);
   };
 
   return async ({ body, etaMs, retryCount = 0 }) => {
     // One attempt is left in reserve, for a dead-letter publish that fails or a crash before it.
-    const isNearlyLast = maxAttempts !== undefined && retryCount + 1 >= Math.max(maxAttempts - 1, 1);
-    const task = read(body);
-    const message = 'error' in task ? unreadable(body, clock) : task.delayed.message;
+    const isNearAttemptLimit = maxAttempts !== undefined && retryCount + 1 >= Math.max(maxAttempts - 1, 1);
+    const task = tryDecodeTask(body);
+    const message = 'error' in task ? wrapUnreadableBody(body, clock) : task.delayed.message;
     const outcome = await observeRepublish(message, given, async (log) => {
-      const work =
+      const pendingOutcome =
         'error' in task
           ? publishDeadLetter(message, task.error, log)
-          : handle(task.delayed, etaMs, log, isNearlyLast).catch(outcomeOf);
-      const said = await work;
-      report(said, log);
-      return said;
+          : handle(task.delayed, etaMs, log, isNearAttemptLimit).catch(outcomeOf);
+      const result = await pendingOutcome;
+      logTaskFailure(result, log);
+      return result;
     });
-    return answer(outcome, stop.aborted);
+    return toTaskResponse(outcome, stop.aborted);
   };
 }
 
-function read(body: Uint8Array): Readonly<{ delayed: Delayed }> | Readonly<{ error: unknown }> {
+function tryDecodeTask(body: Uint8Array): Readonly<{ delayed: Delayed }> | Readonly<{ error: unknown }> {
   try {
     return { delayed: decodeDelayed(body) };
   } catch (error) {
@@ -324,7 +325,7 @@ function read(body: Uint8Array): Readonly<{ delayed: Delayed }> | Readonly<{ err
 }
 
 /** Wraps an unreadable task body for its dead letter. The ID is a hash of the body, so repeats have the same ID. */
-function unreadable(body: Uint8Array, clock: Clock): Message {
+function wrapUnreadableBody(body: Uint8Array, clock: Clock): Message {
   return {
     id: hashOf(body),
     data: Buffer.from(body),

@@ -12,12 +12,12 @@ import { firstIdAttribute } from '../publish/position.ts';
 import { schemaAttributes } from '../publish/schema.ts';
 import { withDelayApplied } from '../tasks/compose-delayed.ts';
 
-const ATTEMPT = /^[1-9][0-9]{0,8}$/;
+const ATTEMPT_PATTERN = /^[1-9][0-9]{0,8}$/;
 
 /** Returns how often the message was rescheduled. An invalid `retryAttempt` counts as 0. */
 export function attemptOf({ attributes }: Message): number {
   const text = attributes[ATTRIBUTE.retryAttempt];
-  return text !== undefined && ATTEMPT.test(text) ? Number(text) : 0;
+  return text !== undefined && ATTEMPT_PATTERN.test(text) ? Number(text) : 0;
 }
 
 /**
@@ -25,19 +25,19 @@ export function attemptOf({ attributes }: Message): number {
  * could then run twice or repeat forever.
  */
 export function rescheduledMessage(message: Message, context: Context, attempt: number): Message {
-  const theirs = without(publishable(withDelayApplied(message, context).attributes), [
+  const existingAttributes = without(publishable(withDelayApplied(message, context).attributes), [
     ATTRIBUTE.originPublishTime,
   ]);
   const dedupId = dedupIdOf(message, context);
-  const needed = {
+  const requiredAttributes = {
     [ATTRIBUTE.dedupId]: dedupId,
     // With expiry, even `0` matters: it shows that the handler may have started.
     ...((attempt > 0 || context.hasExpiry === true) && { [ATTRIBUTE.retryAttempt]: String(attempt) }),
   };
-  const annotated = annotateIfRoom(outgoing('-', message, { ...theirs, ...needed }), [
+  const annotated = annotateIfRoom(outgoing('-', message, { ...existingAttributes, ...requiredAttributes }), [
     schemaAttributes(message.attributes),
     originOf(message.attributes, message),
-    ATTRIBUTE.sequence in theirs ? {} : firstIdAttribute(message, dedupId),
+    ATTRIBUTE.sequence in existingAttributes ? {} : firstIdAttribute(message, dedupId),
   ]);
   checkOutgoing(annotated);
   return { ...message, attributes: annotated.attributes };

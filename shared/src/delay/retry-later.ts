@@ -14,7 +14,7 @@ import {
   ConfigError,
   countsAsAttempt,
   PermanentError,
-  refused,
+  optionError,
   textOf,
   TransientError,
 } from '../core/errors.ts';
@@ -30,7 +30,7 @@ import { observeStage } from '../telemetry/stages.ts';
 import { withTraceContext } from '../telemetry/trace-context.ts';
 import { encodeTask } from '../tasks/claim-check.ts';
 import { messageKey } from '../tasks/compose-delayed.ts';
-import { MAX_TASK_BYTES, taskBytes, checkRoom } from '../tasks/task-options.ts';
+import { MAX_TASK_BYTES, checkTaskBytes, checkAboveOverhead } from '../tasks/task-options.ts';
 import { ageOf, backoffByAge } from './age-backoff.ts';
 import { attemptOf, rescheduledMessage } from './reschedule.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
@@ -43,7 +43,7 @@ import {
   payloads as somePayloads,
   required,
   taskQueue as aQueue,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 export type RetryLaterOptions = Readonly<{
@@ -74,7 +74,7 @@ export type RetryLaterOptions = Readonly<{
 
 const MAX_ATTEMPTS = 100;
 /** Ten years, the limit of the `delay` attribute. */
-const LONGEST_PAUSE = `${LONGEST_DELAY_SECONDS}s` as const;
+const MAX_RETRY_DELAY = `${LONGEST_DELAY_SECONDS}s` as const;
 
 /**
  * Returns middleware that retries a message after the delay that its handler requests. A message with a `sequence` is
@@ -98,11 +98,11 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
   checkOptions<RetryLaterOptions>(options, {
     clock: aClock,
     topic: required(fullTopic),
-    maxAttempts: whole(1),
-    inProgress: durationFrom('0ms', LONGEST_PAUSE),
-    contention: durationFrom('0ms', LONGEST_PAUSE),
+    maxAttempts: integer(1),
+    inProgress: durationFrom('0ms', MAX_RETRY_DELAY),
+    contention: durationFrom('0ms', MAX_RETRY_DELAY),
     payloads: somePayloads,
-    maxTaskBytes: taskBytes,
+    maxTaskBytes: checkTaskBytes,
   });
   const {
     clock = systemClock(),
@@ -111,9 +111,9 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     maxTaskBytes = MAX_TASK_BYTES,
     payloads,
   } = options;
-  checkRoom(maxTaskBytes, queue);
+  checkAboveOverhead(maxTaskBytes, queue);
   const { inProgress = '0ms', contention = '0ms' } = options;
-  const pauses: Pauses = {
+  const defaultDelays: DefaultDelays = {
     inProgressMs: toMilliseconds(inProgress, 'inProgress'),
     contentionMs: toMilliseconds(contention, 'contention'),
   };
@@ -121,13 +121,13 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
   const reschedule = async (
     message: Message,
     context: Context,
-    pauseMs: number,
+    delayMs: number,
     attempt: number,
   ): Promise<void> => {
     // A clock that is behind must not cut the pause short: the message was published before now.
     const { publishTime, assumedPublishTime } = message;
     const publishedMs = assumedPublishTime === undefined ? publishTime.getTime() : -Infinity;
-    const dueTimeMs = Math.ceil(Math.max(clock.now(), publishedMs) + pauseMs);
+    const dueTimeMs = Math.ceil(Math.max(clock.now(), publishedMs) + delayMs);
     // Use the message ID, not `dedupId`, so that a retried dead letter does not collide with its earlier task names.
     const key = messageKey(message, context);
     const plain = rescheduledMessage(message, context, attempt);
@@ -149,32 +149,34 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
     context.log.info('rescheduled', { messageId: message.id, task: name, topic, dueTimeMs, attempt, answer });
   };
 
-  const stage =
+  const middleware =
     (next: Handler, { withoutSequence } = traitsOf(next)): Handler =>
     async (message, context) => {
       // Set `dedupId` before the inner claim, because the message returns with a new ID.
       const received = withDedupId(message, dedupIdOf(message, context));
       const outcome = await next(received, context);
       if (outcome.kind !== 'retry') return outcome;
-      const brokenMs = brokenRecordPauseMs(message, outcome.error, clock.now());
-      const pauseMs = brokenMs ?? pauseOf(outcome, pauses);
-      if (pauseMs === 0 || (brokenMs === undefined && hasItsPlace(message, !withoutSequence))) return outcome;
+      const brokenRecordMs = brokenRecordDelayMs(message, outcome.error, clock.now());
+      const delayMs = brokenRecordMs ?? retryDelayMs(outcome, defaultDelays);
+      if (delayMs === 0 || (brokenRecordMs === undefined && isInStreamOrSchedule(message, !withoutSequence)))
+        return outcome;
       // The delivery has already ended, so Pub/Sub will redeliver the message.
       if (context.signal.aborted) return outcome;
       // An ack would complete the outer claim, and the returning message would be dropped as a duplicate.
-      if (context.fencingToken !== undefined) return retry(misplaced(outcome.error));
-      const before = attemptOf(message);
-      const isOwn = brokenMs === undefined && countsAsAttempt(outcome.error);
-      const attempt = isOwn ? before + 1 : before;
-      if (isOwn && attempt >= maxAttempts) return deadLetter(exhausted(attempt, outcome.error));
+      if (context.fencingToken !== undefined) return retry(middlewareOrderError(outcome.error));
+      const previousAttempts = attemptOf(message);
+      const isCountedAttempt = brokenRecordMs === undefined && countsAsAttempt(outcome.error);
+      const attempt = isCountedAttempt ? previousAttempts + 1 : previousAttempts;
+      if (isCountedAttempt && attempt >= maxAttempts)
+        return deadLetter(retriesExhaustedError(attempt, outcome.error));
       try {
-        await reschedule(withoutSequence?.(received) ?? received, context, pauseMs, attempt);
+        await reschedule(withoutSequence?.(received) ?? received, context, delayMs, attempt);
       } catch (error) {
         const fields = { messageId: message.id, code: codeOf(error), error: textOf(error) };
         context.log.warn('Could not reschedule the message. Pub/Sub will redeliver it instead.', fields);
         return outcome;
       }
-      if (brokenMs !== undefined) {
+      if (brokenRecordMs !== undefined) {
         const fields = { messageId: message.id, code: codeOf(outcome.error), error: textOf(outcome.error) };
         context.log.error(
           'Rescheduled the message, because a record that it needs is unreadable or missing. Repair the record.',
@@ -184,34 +186,35 @@ export function retryLater(queue: TaskQueue, options: RetryLaterOptions): Middle
       count('rescheduled', { [ATTR.consumer]: context.consumer, [ATTR.reason]: codeOf(outcome.error) });
       return ack('scheduled');
     };
-  return (next) => observeStage('later', stage(next));
+  return (next) => observeStage('later', middleware(next));
 }
 
 /** The delays for failures that request none. 0 means a normal nack. */
-type Pauses = Readonly<{ inProgressMs: number; contentionMs: number }>;
+type DefaultDelays = Readonly<{ inProgressMs: number; contentionMs: number }>;
 
 /** Failures that were caused by competing transactions. */
-const CONTENTION: ReadonlySet<string> = new Set(['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']);
+const CONTENTION_CODES: ReadonlySet<string> = new Set(['TRANSACTION_CONTENTION', 'SAGA_STEP_BUSY']);
 
 /** Returns 0 if no delay was requested. Throws ConfigError for an invalid delay. */
-function pauseOf({ error, after }: Outcome & { kind: 'retry' }, pauses: Pauses): number {
-  if (after !== undefined) durationFrom('0ms', LONGEST_PAUSE)('after', after);
-  return after === undefined ? askedBy(error, pauses) : toMilliseconds(after, 'after');
+function retryDelayMs({ error, after }: Outcome & { kind: 'retry' }, defaultDelays: DefaultDelays): number {
+  if (after !== undefined) durationFrom('0ms', MAX_RETRY_DELAY)('after', after);
+  return after === undefined ? delayForError(error, defaultDelays) : toMilliseconds(after, 'after');
 }
 
-function askedBy(error: unknown, { inProgressMs, contentionMs }: Pauses): number {
+function delayForError(error: unknown, { inProgressMs, contentionMs }: DefaultDelays): number {
   if (!(error instanceof TransientError)) return 0;
   const { code } = error;
-  const ownMs = CONTENTION.has(code) ? contentionMs : 0;
-  const askedMs = error.retryAfterMs ?? (code === 'IN_PROGRESS_ELSEWHERE' ? inProgressMs : ownMs);
-  if (askedMs > LONGEST_DELAY_SECONDS * 1_000)
-    throw refused('retryAfterMs', askedMs, `at most ${LONGEST_PAUSE}`);
+  const contentionDelayMs = CONTENTION_CODES.has(code) ? contentionMs : 0;
+  const requestedMs =
+    error.retryAfterMs ?? (code === 'IN_PROGRESS_ELSEWHERE' ? inProgressMs : contentionDelayMs);
+  if (requestedMs > LONGEST_DELAY_SECONDS * 1_000)
+    throw optionError('retryAfterMs', requestedMs, `at most ${MAX_RETRY_DELAY}`);
   // NaN, for example from a missing Retry-After header, asks for no delay.
-  return askedMs > 0 ? askedMs : 0;
+  return requestedMs > 0 ? requestedMs : 0;
 }
 
 /** Failures of one key that last until an operator repairs its record. */
-const BROKEN_RECORD: ReadonlySet<string> = new Set([
+const BROKEN_RECORD_CODES: ReadonlySet<string> = new Set([
   'COUNTER_MISSING',
   'UNREADABLE_SAGA',
   'UNREADABLE_STATE',
@@ -219,31 +222,35 @@ const BROKEN_RECORD: ReadonlySet<string> = new Set([
   'UNRECOGNISED_CLAIM',
 ]);
 /** Older messages are nacked, so that the subscription's dead-letter policy applies in the end. */
-const MAX_BROKEN_AGE_MS = 86_400_000;
+const MAX_BROKEN_RECORD_AGE_MS = 86_400_000;
 /** Below the default `gap.timeout`: after the repair, all messages of a stream return before a gap can be skipped. */
-const MAX_BROKEN_PAUSE_MS = 120_000;
+const MAX_BROKEN_RECORD_DELAY_MS = 120_000;
 
 /** Returns undefined for other failures. A stream in this state has no progress to fall behind, so no gap opens. */
-function brokenRecordPauseMs(message: Message, error: unknown, nowMs: number): number | undefined {
+function brokenRecordDelayMs(message: Message, error: unknown, nowMs: number): number | undefined {
   const isScheduled = message.attributes[ATTRIBUTE.scheduleKey] !== undefined;
-  if (!BROKEN_RECORD.has(codeOf(error)) || isScheduled || ageOf(message, nowMs) > MAX_BROKEN_AGE_MS)
+  if (
+    !BROKEN_RECORD_CODES.has(codeOf(error)) ||
+    isScheduled ||
+    ageOf(message, nowMs) > MAX_BROKEN_RECORD_AGE_MS
+  )
     return undefined;
-  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_PAUSE_MS), 'pause');
+  return toMilliseconds(backoffByAge(message, nowMs, MAX_BROKEN_RECORD_DELAY_MS), 'pause');
 }
 
 /** Returns whether the message belongs to a stream or a schedule, where republishing would change its position. */
-const hasItsPlace = ({ attributes }: Message, keepsOrder: boolean): boolean =>
+const isInStreamOrSchedule = ({ attributes }: Message, keepsOrder: boolean): boolean =>
   (keepsOrder && attributes[ATTRIBUTE.sequence] !== undefined) ||
   attributes[ATTRIBUTE.scheduleKey] !== undefined;
 
-const misplaced = (cause: unknown): ConfigError =>
+const middlewareOrderError = (cause: unknown): ConfigError =>
   new ConfigError(
     'RETRY_LATER_INSIDE_A_LEASE',
     'retryLater runs inside middleware that holds a lease on the message. Place it outside dedup, inbox and ordering.',
     { cause },
   );
 
-const exhausted = (attempts: number, cause: unknown): PermanentError =>
+const retriesExhaustedError = (attempts: number, cause: unknown): PermanentError =>
   new PermanentError(
     'RETRIES_EXHAUSTED',
     `The message failed ${attempts} times. Last error: ${textOf(cause)}`,

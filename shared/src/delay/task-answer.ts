@@ -17,10 +17,10 @@ import type { Outcome } from '../core/outcome.ts';
 export type TaskAnswer = Readonly<{ status: 200 | 204 | 403 | 409 | 503 }>;
 
 /** The error code of a task whose topic is not in `allowedTopics`. */
-export const NOT_ALLOWED = 'TOPIC_NOT_ALLOWED';
+export const TOPIC_NOT_ALLOWED_CODE = 'TOPIC_NOT_ALLOWED';
 
 /** Logs a failed task without its message data. */
-export function report(outcome: Outcome, log: Log): void {
+export function logTaskFailure(outcome: Outcome, log: Log): void {
   if (outcome.kind === 'ack') return;
   const stack = stackOf(outcome.error);
   const fields = {
@@ -30,17 +30,17 @@ export function report(outcome: Outcome, log: Log): void {
   };
   const isDeadLettered = outcome.kind === 'deadLetter' && outcome.published === true;
   if (isDeadLettered) log.error('The task was dead-lettered.', fields);
-  else if (fields.code === NOT_ALLOWED)
+  else if (fields.code === TOPIC_NOT_ALLOWED_CODE)
     log.error('The topic of the task is not allowed.', { event: 'topic_not_allowed', ...fields });
   else if (faultOf(outcome.error) === 'deployment')
     log.error('The task failed. The queue will retry it.', { event: 'deployment_fault', ...fields });
   else log.warn('The task failed. The queue will retry it.', fields);
 }
 
-export function answer(outcome: Outcome, isStopping: boolean): TaskAnswer {
+export function toTaskResponse(outcome: Outcome, isStopping: boolean): TaskAnswer {
   if (outcome.kind === 'ack') return { status: 204 };
   if (outcome.kind === 'deadLetter' && outcome.published === true) return { status: 200 };
   const code = codeOf(outcome.error);
-  if (code === NOT_ALLOWED) return { status: 403 };
+  if (code === TOPIC_NOT_ALLOWED_CODE) return { status: 403 };
   return { status: isStopping || code === 'MEMORY_FULL' ? 503 : 409 };
 }

@@ -3,7 +3,7 @@ import { countDeadJobs } from './actions/jobs.ts';
 import { countOutboxFailures } from './actions/outbox.ts';
 import { countParkedSagas } from './actions/sagas.ts';
 import type { Desk } from './core/desk.ts';
-import { countOpen } from './dead-letters/lists.ts';
+import { countOpenDeadLetters } from './dead-letters/lists.ts';
 
 /** Each count is a label such as `3` or `99+`. It is undefined if it is zero or could not be read. */
 export type Attention = Readonly<
@@ -19,14 +19,14 @@ const MAX_READ = 10;
 const markCapped = (count: number): Count => (count < MAX_READ ? count : `${count}+`);
 
 /** Counts open dead letters, blocked or waiting streams, parked sagas plus dead jobs, and outbox failures. */
-export async function countAttention(desk: Desk): Promise<Attention> {
-  const ordered = desk.description.functions.filter(({ streams }) => streams !== undefined);
+export async function readMenuCounts(desk: Desk): Promise<Attention> {
+  const orderedFunctions = desk.description.functions.filter(({ streams }) => streams !== undefined);
   const [deadLetters, streams, runs, outbox] = await Promise.all([
-    toLabel([countOpen(desk.records)]),
+    toLabel([countOpenDeadLetters(desk.records)]),
     toLabel(
-      ordered.flatMap((described) =>
+      orderedFunctions.flatMap((consumerConfig) =>
         (['blocked', 'waiting'] as const).map(async (state) =>
-          desk.storesOf(described).streams.count(described.consumer, state),
+          desk.storesOf(consumerConfig).streams.count(consumerConfig.consumer, state),
         ),
       ),
     ),

@@ -4,7 +4,7 @@
  */
 import { loadOnce } from '../async/load-once.ts';
 import { type Environment, optional } from '../environment/index.ts';
-import { ConfigError, refusedAs } from '../core/errors.ts';
+import { ConfigError, describedOptionError } from '../core/errors.ts';
 import { checkIdentifier } from '../postgres/names.ts';
 import type { Desk, Stores } from './core/desk.ts';
 
@@ -22,21 +22,21 @@ export function lazyDatabase(environment: Environment): Database {
   const outboxSchema = optional(environment, 'OUTBOX_SCHEMA');
   let close: (() => Promise<void>) | undefined;
   const open = loadOnce(async () => {
-    if (url === undefined) throw refusedAs('DATABASE_URL', 'not set', POSTGRES_URL);
+    if (url === undefined) throw describedOptionError('DATABASE_URL', 'not set', POSTGRES_URL_HELP);
     const kind = url.startsWith('mongodb') ? 'mongodb' : 'postgres';
     const { name, load } = CLIENTS[kind];
     const client = await load().catch((cause: unknown) => {
       const text = `DATABASE_URL needs the package ${name}. Run "npm install ${name}", or build the deployment packages with --${kind}.`;
       throw new ConfigError('CLIENT_MISSING', text, { cause });
     });
-    const opened = client.open(url, jobsSchema);
-    close = opened.close;
-    return opened;
+    const connection = client.open(url, jobsSchema);
+    close = connection.close;
+    return connection;
   });
   const openPostgres = async () => {
-    const opened = await open();
-    if ('sagasIn' in opened) return opened;
-    throw refusedAs('DATABASE_URL', 'a MongoDB URL', POSTGRES_URL);
+    const connection = await open();
+    if ('sagasIn' in connection) return connection;
+    throw describedOptionError('DATABASE_URL', 'a MongoDB URL', POSTGRES_URL_HELP);
   };
   if (outboxSchema !== undefined) checkIdentifier('OUTBOX_SCHEMA', outboxSchema);
   return {
@@ -58,4 +58,4 @@ export function lazyDatabase(environment: Environment): Database {
   };
 }
 
-const POSTGRES_URL = 'the URL of the Postgres database that stores these sagas or this outbox';
+const POSTGRES_URL_HELP = 'the URL of the Postgres database that stores these sagas or this outbox';

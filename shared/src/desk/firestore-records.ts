@@ -8,11 +8,11 @@ import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { checkedFirestore, type FirestoreSdk, sdkOf } from '../firestore/copy.ts';
-import { isWriteRefused } from '../firestore/errors.ts';
+import { isWriteRejected } from '../firestore/errors.ts';
 import { pageOf } from '../firestore/pages.ts';
-import { at, timestampAt, toVersion } from '../firestore/timestamps.ts';
+import { versionPrecondition, timestampAt, toVersion } from '../firestore/timestamps.ts';
 import { selectFields } from '../firestore/select.ts';
-import { atMost, countMatches, fieldOf } from '../firestore/values.ts';
+import { limitResults, countMatches, fieldOf } from '../firestore/values.ts';
 import {
   type Collection,
   INDEXES,
@@ -24,14 +24,14 @@ import {
   type Write,
 } from './core/records.ts';
 
-const FORMAT = 1;
+const FORMAT_VERSION = 1;
 
 export function firestoreRecords(firestore: Firestore, prefix: string, clock: Clock): Records {
   checkedFirestore(firestore);
   const sdk = sdkOf(firestore);
   const { call } = boundedCalls({ clock, callTimeout: '30s' });
   const documents = (collection: Collection) => firestore.collection(`${prefix}-${collection}`);
-  const within = (collection: Collection, { index, from, to }: Range) =>
+  const rangeQuery = (collection: Collection, { index, from, to }: Range) =>
     documents(collection).where(index, '>=', from).where(index, '<', to);
   const read = async (collection: Collection, id: string, fieldMask: string[]) => {
     if (!isRecordId(id)) return undefined;
@@ -43,7 +43,7 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
   return {
     async get<Value>(collection: Collection, id: string) {
       const snapshot = await read(collection, id, ['v', 'json']);
-      return snapshot && storedOf<Value>(snapshot);
+      return snapshot && toStoredRecord<Value>(snapshot);
     },
     async bytes(collection, id) {
       const bytes: unknown = (await read(collection, id, ['bytes']))?.get('bytes');
@@ -51,14 +51,16 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
     },
     async list<Value>(collection: Collection, query: Query) {
       const { index, limit, after, isDescending = false } = query;
-      const sorted = within(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
+      const sorted = rangeQuery(collection, query).orderBy(index, isDescending ? 'desc' : 'asc');
       const page = (after === undefined ? sorted : sorted.startAfter(after)).limit(limit);
-      const found = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
-      const { docs } = atMost(limit, found);
-      return pageOf(docs, index, limit, docs.map(storedOf<Value>));
+      const results = await call(`query of ${collection}`, () => selectFields(page, 'v', 'json').get());
+      const { docs } = limitResults(limit, results);
+      return pageOf(docs, index, limit, docs.map(toStoredRecord<Value>));
     },
-    async count(collection, range, most) {
-      return call(`count of ${collection}`, () => countMatches(within(collection, range).limit(most)));
+    async count(collection, range, maxCount) {
+      return call(`count of ${collection}`, () =>
+        countMatches(rangeQuery(collection, range).limit(maxCount)),
+      );
     },
     async commit(writes) {
       const batch = firestore.batch();
@@ -66,13 +68,13 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
         const document = documents(write.collection).doc(write.id);
         if (write.over === 'absent') batch.create(document, fieldsOf(sdk, write));
         else if (write.over === 'present') batch.update(document, fieldsOf(sdk, write));
-        else batch.update(document, fieldsOf(sdk, write), at(sdk, write.over));
+        else batch.update(document, fieldsOf(sdk, write), versionPrecondition(sdk, write.over));
       }
       try {
         await call('write of Desk records', () => batch.commit());
         return true;
       } catch (error) {
-        if (isWriteRefused(error)) return false;
+        if (isWriteRejected(error)) return false;
         throw error;
       }
     },
@@ -80,18 +82,18 @@ export function firestoreRecords(firestore: Firestore, prefix: string, clock: Cl
 }
 
 export const fieldsOf = (sdk: FirestoreSdk, { value, bytes, keys, expiresAtMs }: Write) => ({
-  v: FORMAT,
+  v: FORMAT_VERSION,
   json: JSON.stringify(value),
   ...(bytes !== undefined && { bytes }),
   ...Object.fromEntries(INDEXES.map((index) => [index, keys?.[index] ?? null])),
   expiresAt: expiresAtMs === undefined ? null : timestampAt(sdk, expiresAtMs),
 });
 
-function storedOf<Value>(snapshot: DocumentSnapshot): Stored<Value> {
+function toStoredRecord<Value>(snapshot: DocumentSnapshot): Stored<Value> {
   const { id, updateTime } = snapshot;
   const json: unknown = snapshot.get('json');
-  if (fieldOf(snapshot, 'v') !== FORMAT || typeof json !== 'string' || updateTime === undefined) {
-    const text = `The document ${snapshot.ref.path} is not a Desk record in format ${FORMAT}. Check that Desk is up to date and that no other program writes to this collection.`;
+  if (fieldOf(snapshot, 'v') !== FORMAT_VERSION || typeof json !== 'string' || updateTime === undefined) {
+    const text = `The document ${snapshot.ref.path} is not a Desk record in format ${FORMAT_VERSION}. Check that Desk is up to date and that no other program writes to this collection.`;
     throw new TransientError('UNREADABLE_STATE', text);
   }
   return { id, version: toVersion(updateTime), value: JSON.parse(json) as Value };

@@ -20,7 +20,7 @@ import { firestoreCounters } from '../sequence/firestore.ts';
 import type { DescribedFunction, Description } from './core/description.ts';
 import type { Desk, Stores } from './core/desk.ts';
 import { lazyDatabase } from './database.ts';
-import { claimReaders } from './diagnosis/firestore-claims.ts';
+import { createClaimReaders } from './diagnosis/firestore-claims.ts';
 import { sendWithQuotaProject } from './diagnosis/quota-project.ts';
 import { googleCloud, localCloud } from './diagnosis/rest-cloud.ts';
 import { firestoreRecords } from './firestore-records.ts';
@@ -51,7 +51,7 @@ export type OpenedDesk = Desk & Readonly<{ close(): Promise<void> }>;
  * const desk = openDesk(parseDescription(await readFile('guarantees.json', 'utf8')), { environment: process.env });
  */
 export function openDesk(description: Description, options: DeskOptions = {}): OpenedDesk {
-  is.holding({ project: is.text, functions: is.listOf(is.isObject) })('description', description);
+  is.withProperties({ project: is.text, functions: is.listOf(is.isObject) })('description', description);
   is.checkOptions<DeskOptions>(options, { environment: is.isObject, clock: is.clock, log: is.log });
   const { environment = {}, clock = systemClock(), log = consoleLog() } = options;
   const { project: projectId, functions } = description;
@@ -60,15 +60,15 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
   const firestoreOf = (databaseId: string): Firestore => {
     const client =
       databases.get(databaseId) ??
-      new Firestore({ projectId, databaseId, ...GRPC_KEEPALIVE, ...localTo(hosts.firestore) });
+      new Firestore({ projectId, databaseId, ...GRPC_KEEPALIVE, ...emulatorOptions(hosts.firestore) });
     databases.set(databaseId, client);
     return client;
   };
-  const own = firestoreNames({ ...functions[0]?.environment, ...environment });
+  const deskNames = firestoreNames({ ...functions[0]?.environment, ...environment });
   const pubsub = pubsubClient({ projectId, emulatorHost: hosts.pubsub });
-  if (hosts.pubsub !== undefined) Object.assign(pubsub.options, NO_METADATA);
+  if (hosts.pubsub !== undefined) Object.assign(pubsub.options, SKIP_METADATA_SERVER);
   const publisher = pubsubPublisher(pubsub);
-  const claims = claimReaders(environment, clock);
+  const claims = createClaimReaders(environment, clock);
   // Reuses the Pub/Sub client's credentials, whose scope works for every Google Cloud API.
   const send = sendWithQuotaProject(projectId, (url) => pubsub.auth.getRequestHeaders(url));
   const database = lazyDatabase(environment);
@@ -78,17 +78,20 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
     cloud: description.localStack === undefined ? googleCloud(send) : localCloud(description.localStack),
     log,
     publisher,
-    records: firestoreRecords(firestoreOf(own.database), own.collectionPrefix, clock),
-    storesOf(described) {
-      const firestore = firestoreOf(described.firestore.database);
-      return { ...storesIn(firestore, described, clock), ...claims.of(described, firestore) };
+    records: firestoreRecords(firestoreOf(deskNames.database), deskNames.collectionPrefix, clock),
+    storesOf(consumerConfig) {
+      const firestore = firestoreOf(consumerConfig.firestore.database);
+      return {
+        ...createFirestoreStores(firestore, consumerConfig, clock),
+        ...claims.of(consumerConfig, firestore),
+      };
     },
     jobs: database.jobs,
     postgresOutbox: database.postgresOutbox,
     sagasOf: (orchestrator) =>
       'schema' in orchestrator
         ? database.sagasIn(orchestrator.schema)
-        : firestoreSagas(firestoreOf(own.database), { collection: orchestrator.collection, clock }),
+        : firestoreSagas(firestoreOf(deskNames.database), { collection: orchestrator.collection, clock }),
     // A seek may take a minute to take effect: https://cloud.google.com/pubsub/docs/replay-overview#eventual_consistency
     retained: pubsubRetained(pubsub, clock, hosts.pubsub === undefined ? 60_000 : 500),
     async close() {
@@ -96,31 +99,31 @@ export function openDesk(description: Description, options: DeskOptions = {}): O
         await Promise.all([publisher.close(), claims.close(), database.close()]);
         await Promise.all([pubsub.close(), ...[...databases.values()].map((client) => client.terminate())]);
       };
-      await inTime(clock, CLOSE_MS, new AbortController().signal, closeAll());
+      await inTime(clock, CLOSE_TIMEOUT_MS, new AbortController().signal, closeAll());
     },
   };
 }
 
 /** Google's clients wait for their open calls when they close, for minutes if the server is silent. */
-const CLOSE_MS = 10_000;
+const CLOSE_TIMEOUT_MS = 10_000;
 
 /**
  * Without an explicit universe domain, an emulator client queries the metadata server, which exists only on Google
  * Cloud.
  */
-const NO_METADATA = { clientOptions: { universeDomain: 'googleapis.com' } };
+const SKIP_METADATA_SERVER = { clientOptions: { universeDomain: 'googleapis.com' } };
 
-const localTo = (host: string | undefined) =>
-  host === undefined ? {} : { host, ssl: false, ...NO_METADATA };
+const emulatorOptions = (host: string | undefined) =>
+  host === undefined ? {} : { host, ssl: false, ...SKIP_METADATA_SERVER };
 
-function storesIn(
+function createFirestoreStores(
   firestore: Firestore,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   clock: Clock,
 ): Omit<Stores, 'claim' | 'redis'> {
-  const { collectionPrefix: prefix } = described.firestore;
-  const scope = optional(described.environment, 'COUNTER_SCOPE');
-  const shards = optional(described.environment, 'OUTBOX_SHARDS');
+  const { collectionPrefix: prefix } = consumerConfig.firestore;
+  const scope = optional(consumerConfig.environment, 'COUNTER_SCOPE');
+  const shards = optional(consumerConfig.environment, 'OUTBOX_SHARDS');
   const counters = { collection: `${prefix}-counters`, ...(scope !== undefined && { scope }), clock };
   return {
     counters: { ...firestoreCounterStart(firestore, counters), ...firestoreCounters(firestore, counters) },

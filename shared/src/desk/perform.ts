@@ -1,39 +1,39 @@
 /** Lists Desk's actions. Pages, the HTTP API and commands all run them through `perform`. */
 import { PermanentError } from '../core/errors.ts';
 import * as is from '../core/options.ts';
-import { type Action, type Actor, type Download, hasRole, ROLES, seesData } from './core/action.ts';
-import { audit, audited } from './core/audit.ts';
-import { DEAD_LETTER_LISTS } from './dead-letters/lists.ts';
-import { DEAD_LETTER_STEPS } from './actions/dead-letter.ts';
+import { type Action, type Actor, type Download, hasRole, ROLES, canSeeData } from './core/action.ts';
+import { audit, runAudited } from './core/audit.ts';
+import { DEAD_LETTER_PAGES } from './dead-letters/lists.ts';
+import { SINGLE_DEAD_LETTER_ACTIONS } from './actions/dead-letter.ts';
 import { type Desk, notFound } from './core/desk.ts';
-import { doctor, traffic, windows } from './actions/diagnosis.ts';
+import { doctor, traffic, timeoutsAction } from './actions/diagnosis.ts';
 import { lookup } from './actions/lookup.ts';
 import { overview } from './actions/overview.ts';
 import { JOB_PAGES } from './actions/job-pages.ts';
 import { OUTBOX_ACTIONS } from './actions/outbox.ts';
 import { parseInput } from './core/parameters.ts';
-import { DRAFTS, PLAN_ACTIONS } from './actions/plans.ts';
+import { DRAFT_ACTIONS, PLAN_ACTIONS } from './actions/plans.ts';
 import { probe } from './actions/probe.ts';
 import { SAGA_PAGES } from './actions/saga-pages.ts';
-import { SCHEDULE_LISTS } from './actions/schedules.ts';
-import { STREAM_LISTS } from './actions/streams.ts';
+import { SCHEDULE_PAGES } from './actions/schedules.ts';
+import { STREAM_PAGES } from './actions/streams.ts';
 import type { Block, Call } from './core/view.ts';
 
 /** Every Desk action, in menu order. */
 export const ACTIONS: readonly Action[] = [
   overview,
-  ...DEAD_LETTER_LISTS,
-  ...STREAM_LISTS,
-  ...SCHEDULE_LISTS,
+  ...DEAD_LETTER_PAGES,
+  ...STREAM_PAGES,
+  ...SCHEDULE_PAGES,
   ...SAGA_PAGES,
   ...JOB_PAGES,
-  ...DEAD_LETTER_STEPS,
-  ...DRAFTS,
+  ...SINGLE_DEAD_LETTER_ACTIONS,
+  ...DRAFT_ACTIONS,
   ...PLAN_ACTIONS,
   lookup,
   ...OUTBOX_ACTIONS,
   traffic,
-  windows,
+  timeoutsAction,
   doctor,
   probe,
   audit,
@@ -57,19 +57,21 @@ export type Performed = Readonly<{
  * const actor = { name: 'nightly report', how: 'script', role: 'viewer' } as const;
  * const { result } = await perform(desk, actor, 'audit', { pageSize: 10 });
  */
-export async function perform(desk: Desk, actor: Actor, name: string, given: unknown): Promise<Performed> {
-  is.holding({ records: is.isObject })('desk', desk);
-  is.holding({ name: is.text, how: is.text, role: is.oneOf(...ROLES) })('actor', actor);
-  const action = ACTIONS.find((one) => one.name === name);
+export async function perform(desk: Desk, actor: Actor, name: string, rawInput: unknown): Promise<Performed> {
+  is.withProperties({ records: is.isObject })('desk', desk);
+  is.withProperties({ name: is.text, how: is.text, role: is.oneOf(...ROLES) })('actor', actor);
+  const action = ACTIONS.find((candidate) => candidate.name === name);
   if (action === undefined) throw notFound(`action ${JSON.stringify(name)}`);
-  const input = parseInput(action.parameters, given);
-  const refusal = refusalOf(action, actor);
-  const run = () => (refusal === undefined ? action.run(desk, input, actor) : Promise.reject(refusal));
-  const asked = { actor, action: name, target: targetOf(input[action.operand ?? '']), input };
-  const running = action.outcome === undefined ? run() : audited(desk, asked, run, action.outcome);
+  const input = parseInput(action.parameters, rawInput);
+  const permissionError = permissionErrorFor(action, actor);
+  const run = () =>
+    permissionError === undefined ? action.run(desk, input, actor) : Promise.reject(permissionError);
+  const auditRequest = { actor, action: name, target: targetOf(input[action.operand ?? '']), input };
+  const pendingResult =
+    action.outcome === undefined ? run() : runAudited(desk, auditRequest, run, action.outcome);
   // A read-only Desk cannot write the audit record. Report the role error instead, because the log still records the
   // request.
-  const result = await running.catch((error: unknown) => Promise.reject(refusal ?? error));
+  const result = await pendingResult.catch((error: unknown) => Promise.reject(permissionError ?? error));
   return {
     result,
     view: action.view(result, input).filter((block) => typeof block === 'object'),
@@ -79,13 +81,13 @@ export async function perform(desk: Desk, actor: Actor, name: string, given: unk
   };
 }
 
-function refusalOf({ name, role }: Action, actor: Actor): PermanentError | undefined {
+function permissionErrorFor({ name, role }: Action, actor: Actor): PermanentError | undefined {
   if (!hasRole(actor, role))
     return new PermanentError(
       'DESK_FORBIDDEN',
       `The action "${name}" needs the role ${role}, but your role is ${actor.role}.`,
     );
-  if (role === 'reader' && !seesData(actor))
+  if (role === 'reader' && !canSeeData(actor))
     return new PermanentError(
       'DESK_FORBIDDEN',
       `The action "${name}" shows message content, which this Desk is configured to hide.`,

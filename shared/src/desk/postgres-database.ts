@@ -7,13 +7,13 @@ import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
 import { postgresSagas } from '../sagas/postgres/index.ts';
 
 /** By default, `pg` waits forever for an unresponsive host, which also blocks `close`. */
-const CONNECT_MS = 30_000;
+const CONNECT_TIMEOUT_MS = 30_000;
 
 export function open(connectionString: string, jobsSchema: string) {
   const pool = new pg.Pool({
     connectionString,
     max: 2,
-    connectionTimeoutMillis: CONNECT_MS,
+    connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
     application_name: 'pubsub-guarantees desk',
   });
   // The pool replaces an idle connection that breaks; without a listener Node would end the process.

@@ -6,50 +6,53 @@ import type { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, sleep } from '../core/clock.ts';
 import { PermanentError, textOf, TransientError } from '../core/errors.ts';
 import type { Message } from '../core/message.ts';
-import { type Desk, notPossible } from './core/desk.ts';
+import { type Desk, notPossibleError } from './core/desk.ts';
 
 /** The shortest expiry, which may not be below the retention: https://cloud.google.com/pubsub/docs/subscription-properties */
 const ONE_DAY = { seconds: 86_400 };
-const CALL = { timeout: 30_000 };
-const EMPTY_PAUSE_MS = 250;
+const CALL_OPTIONS = { timeout: 30_000 };
+const EMPTY_PULL_DELAY_MS = 250;
 
 /**
- * Pub/Sub delivers in any order and never signals the end of a period. The reader stops after `quietMs` without a
+ * Pub/Sub delivers in any order and never signals the end of a period. The reader stops after `idleTimeoutMs` without a
  * message from the period. It waits twice as long for the first message, because the seek also takes time.
  */
-export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): Desk['retained'] {
+export function pubsubRetained(pubsub: PubSub, clock: Clock, idleTimeoutMs: number): Desk['retained'] {
   return async function* ({ sourceTopic: topic, source }, id, { fromMs, toMs }) {
     const subscription = `projects/${pubsub.projectId}/subscriptions/${id}`;
-    let created: v1.SubscriberClient | undefined;
+    let cleanupClient: v1.SubscriberClient | undefined;
     try {
       const client = (await pubsub.getClientAsync_({
         client: 'SubscriberClient',
       })) as unknown as v1.SubscriberClient;
       const [[{ messageRetentionDuration }], [{ filter }]] = await Promise.all([
-        pubsub.topic(topic).getMetadata(CALL),
-        client.getSubscription({ subscription: source }, CALL),
+        pubsub.topic(topic).getMetadata(CALL_OPTIONS),
+        client.getSubscription({ subscription: source }, CALL_OPTIONS),
       ]);
-      const keptSeconds = Number(messageRetentionDuration?.seconds ?? 0);
+      const retentionSeconds = Number(messageRetentionDuration?.seconds ?? 0);
       const neededSeconds = Math.ceil((clock.now() - fromMs) / 1_000);
-      if (keptSeconds < neededSeconds) {
-        const needs = `This replay needs a message_retention_duration of ${neededSeconds} s, set before the messages were published.`;
-        throw notPossible(`The topic ${topic} retains messages for ${keptSeconds} s. ${needs}`);
+      if (retentionSeconds < neededSeconds) {
+        const advice = `This replay needs a message_retention_duration of ${neededSeconds} s, set before the messages were published.`;
+        throw notPossibleError(`The topic ${topic} retains messages for ${retentionSeconds} s. ${advice}`);
       }
       const expiry = { expirationPolicy: { ttl: ONE_DAY }, messageRetentionDuration: ONE_DAY };
-      created = client;
+      cleanupClient = client;
       await client.createSubscription(
         { name: subscription, topic, filter: filter ?? '', ackDeadlineSeconds: 10, ...expiry },
-        CALL,
+        CALL_OPTIONS,
       );
-      await client.seek({ subscription, time: { seconds: Math.floor(fromMs / 1_000) - 1 } }, CALL);
-      for (let foundAt = clock.monotonic() + quietMs; clock.monotonic() - foundAt < quietMs; ) {
+      await client.seek({ subscription, time: { seconds: Math.floor(fromMs / 1_000) - 1 } }, CALL_OPTIONS);
+      for (
+        let lastMatchAt = clock.monotonic() + idleTimeoutMs;
+        clock.monotonic() - lastMatchAt < idleTimeoutMs;
+      ) {
         const pulled = await pull(client, subscription);
-        const wanted = pulled.filter(
+        const inPeriod = pulled.filter(
           ({ publishTime }) => publishTime.getTime() >= fromMs && publishTime.getTime() < toMs,
         );
-        if (wanted.length > 0) yield wanted;
-        if (pulled.some(({ publishTime }) => publishTime.getTime() < toMs)) foundAt = clock.monotonic();
-        if (pulled.length === 0) await sleep(clock, EMPTY_PAUSE_MS);
+        if (inPeriod.length > 0) yield inPeriod;
+        if (pulled.some(({ publishTime }) => publishTime.getTime() < toMs)) lastMatchAt = clock.monotonic();
+        if (pulled.length === 0) await sleep(clock, EMPTY_PULL_DELAY_MS);
       }
     } catch (error) {
       if (error instanceof PermanentError) throw error;
@@ -59,7 +62,7 @@ export function pubsubRetained(pubsub: PubSub, clock: Clock, quietMs: number): D
         { cause: error },
       );
     } finally {
-      await created?.deleteSubscription({ subscription }, CALL).catch(() => undefined);
+      await cleanupClient?.deleteSubscription({ subscription }, CALL_OPTIONS).catch(() => undefined);
     }
   };
 }
@@ -69,10 +72,13 @@ async function pull(client: v1.SubscriberClient, subscription: string): Promise<
   // A pull that waits could be cancelled by its deadline while it holds messages.
   const [{ receivedMessages }] = await client.pull(
     { subscription, maxMessages: 1_000, returnImmediately: true },
-    CALL,
+    CALL_OPTIONS,
   );
   if (!receivedMessages?.length) return [];
-  await client.acknowledge({ subscription, ackIds: receivedMessages.map(({ ackId }) => ackId ?? '') }, CALL);
+  await client.acknowledge(
+    { subscription, ackIds: receivedMessages.map(({ ackId }) => ackId ?? '') },
+    CALL_OPTIONS,
+  );
   return receivedMessages.map(({ message }) => ({
     id: message?.messageId ?? '',
     data: Buffer.from(message?.data ?? ''),

@@ -4,9 +4,9 @@
  */
 import { bytesFor } from '../core/memory-limit.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { type ConfigError, refusedAs } from '../core/errors.ts';
+import { type ConfigError, describedOptionError } from '../core/errors.ts';
 import { anyText, hostAndPort, isObject, listOf, text } from '../core/options.ts';
-import { shownValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/shown-value.ts';
 
 export const DEFAULT_COLLECTION_PREFIX = 'pubsub-guarantees';
 
@@ -41,7 +41,7 @@ export function fullName(
   variable: string,
   value: string,
 ): string {
-  for (const given of [project, kind, value]) anyText('name', given);
+  for (const argument of [project, kind, value]) anyText('name', argument);
   if (new RegExp(`^projects/[^/\\s]+/${kind}/[^/\\s]+$`).test(value)) return value;
   if (!/^[A-Za-z][A-Za-z0-9._~+%-]{2,254}$/.test(value)) {
     throw bad(
@@ -61,19 +61,19 @@ export function choice<Value extends string>(
 ): Value {
   listOf(text, 'a list of words')('accepted', accepted);
   const value = optional(environment, variable) ?? accepted[0];
-  const known = accepted.find((candidate) => candidate === value);
-  if (known === undefined) throw bad(variable, value, accepted.join(' or '));
-  return known;
+  const match = accepted.find((candidate) => candidate === value);
+  if (match === undefined) throw bad(variable, value, accepted.join(' or '));
+  return match;
 }
 
 export function duration(
   environment: Environment,
   variable: string,
-  standard: Duration,
+  defaultValue: Duration,
   limits: Readonly<{ least?: Duration; most?: Duration }> = {},
 ): Duration {
   const { least = '1ms', most } = limits;
-  const value = optional(environment, variable) ?? standard;
+  const value = optional(environment, variable) ?? defaultValue;
   const milliseconds = toMilliseconds(value, variable);
   if (milliseconds < toMilliseconds(least)) throw bad(variable, value, `at least ${least}`);
   if (most !== undefined && milliseconds > toMilliseconds(most))
@@ -105,10 +105,12 @@ function emulatorHost(environment: Environment, variable: string): string | unde
   const value = environment[variable];
   if (value === undefined || value === '') return undefined;
   hostAndPort(variable, value);
-  const deployed = DEPLOYED.find((name) => optional(environment, name) !== undefined);
-  if (deployed === undefined) return value;
-  const set = `${deployed} is ${JSON.stringify(optional(environment, deployed))}`;
-  throw bad(variable, value, `no value, because this is a deployed instance (${set})`);
+  const deployedVariable = DEPLOYED_INSTANCE_VARIABLES.find(
+    (name) => optional(environment, name) !== undefined,
+  );
+  if (deployedVariable === undefined) return value;
+  const evidence = `${deployedVariable} is ${JSON.stringify(optional(environment, deployedVariable))}`;
+  throw bad(variable, value, `no value, because this is a deployed instance (${evidence})`);
 }
 
 /**
@@ -116,7 +118,13 @@ function emulatorHost(environment: Environment, variable: string): string | unde
  * https://cloud.google.com/appengine/docs/standard/nodejs/runtime#environment_variables. GAE_ENV and GAE_SERVICE are
  * excluded, because the local republisher has them too.
  */
-const DEPLOYED = ['K_SERVICE', 'K_REVISION', 'GAE_INSTANCE', 'GAE_DEPLOYMENT_ID', 'GAE_VERSION'];
+const DEPLOYED_INSTANCE_VARIABLES = [
+  'K_SERVICE',
+  'K_REVISION',
+  'GAE_INSTANCE',
+  'GAE_DEPLOYMENT_ID',
+  'GAE_VERSION',
+];
 
 /** Validates the email address of a service account. */
 export function email(
@@ -134,32 +142,33 @@ export function email(
  * `TASKS_LOCATION`.
  */
 export function delayQueues(environment: Environment, project: string): readonly string[] {
-  const several = optional(environment, 'DELAY_QUEUES');
-  if (several === undefined) {
+  const queueList = optional(environment, 'DELAY_QUEUES');
+  if (queueList === undefined) {
     const accepted = `${QUEUE_FORMS}, or several in DELAY_QUEUES`;
     return [queueName(environment, project, 'DELAY_QUEUE', required(environment, 'DELAY_QUEUE', accepted))];
   }
-  const one = optional(environment, 'DELAY_QUEUE');
-  if (one !== undefined) throw bad('DELAY_QUEUE', one, 'no value, because DELAY_QUEUES is set');
-  return queueNames(environment, project, 'DELAY_QUEUES', several);
+  const singleQueue = optional(environment, 'DELAY_QUEUE');
+  if (singleQueue !== undefined)
+    throw bad('DELAY_QUEUE', singleQueue, 'no value, because DELAY_QUEUES is set');
+  return queueNames(environment, project, 'DELAY_QUEUES', queueList);
 }
 
 /** Returns the queues in `DRAINING_QUEUES`, which get no new tasks but still dispatch their remaining tasks. */
 export function drainingQueues(environment: Environment, project: string): readonly string[] {
-  const several = optional(environment, 'DRAINING_QUEUES');
-  return several === undefined ? [] : queueNames(environment, project, 'DRAINING_QUEUES', several);
+  const queueList = optional(environment, 'DRAINING_QUEUES');
+  return queueList === undefined ? [] : queueNames(environment, project, 'DRAINING_QUEUES', queueList);
 }
 
 function queueNames(
   environment: Environment,
   project: string,
   variable: string,
-  several: string,
+  queueList: string,
 ): readonly string[] {
-  const names = several.split(',').map((value) => queueName(environment, project, variable, value.trim()));
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined)
-    throw bad(variable, several, `a list without duplicates, but ${twice} appears twice`);
+  const names = queueList.split(',').map((value) => queueName(environment, project, variable, value.trim()));
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicate !== undefined)
+    throw bad(variable, queueList, `a list without duplicates, but ${duplicate} appears twice`);
   return names;
 }
 
@@ -204,8 +213,8 @@ export const firestoreNames = (
  */
 export function redisNames(environment: Environment): Readonly<{ prefix: string; marker: string }> {
   const collections = collectionPrefix(environment);
-  const usual = collections === DEFAULT_COLLECTION_PREFIX ? 'ps-once:' : `${collections}:claims:`;
-  const prefix = optional(environment, 'REDIS_PREFIX') ?? usual;
+  const defaultPrefix = collections === DEFAULT_COLLECTION_PREFIX ? 'ps-once:' : `${collections}:claims:`;
+  const prefix = optional(environment, 'REDIS_PREFIX') ?? defaultPrefix;
   return { prefix, marker: `since:${prefix}` };
 }
 
@@ -271,15 +280,15 @@ export function project(environment: Environment): string {
 
 /** Returns ConfigError `INVALID_OPTION` for a variable. */
 export function bad(variable: string, value: string | undefined, accepted: string): ConfigError {
-  const whole = typeof value === 'string' ? JSON.stringify(value) : shownValue(value);
-  const shown = value === undefined ? 'not set' : whole;
-  return refusedAs(variable, shown, accepted);
+  const quoted = typeof value === 'string' ? JSON.stringify(value) : formatValue(value);
+  const shown = value === undefined ? 'not set' : quoted;
+  return describedOptionError(variable, shown, accepted);
 }
 
-/** Like `bad`, for a secret value. `what` describes the value without revealing it. */
-export function badSecret(variable: string, what: string, accepted: string): ConfigError {
-  for (const given of [variable, what, accepted]) anyText('name', given);
-  return refusedAs(variable, what, accepted);
+/** Like `bad`, for a secret value. `description` describes the value without revealing it. */
+export function badSecret(variable: string, description: string, accepted: string): ConfigError {
+  for (const argument of [variable, description, accepted]) anyText('name', argument);
+  return describedOptionError(variable, description, accepted);
 }
 
 const MIB = 1_048_576;
@@ -298,8 +307,8 @@ export function maxBytesInFlight(environment: Environment): number {
 }
 
 function memoryBytes(environment: Environment): number {
-  const onAppEngine = Number(optional(environment, 'GAE_MEMORY_MB'));
-  if (onAppEngine > 0) return onAppEngine * 1_000_000;
+  const appEngineMemoryMb = Number(optional(environment, 'GAE_MEMORY_MB'));
+  if (appEngineMemoryMb > 0) return appEngineMemoryMb * 1_000_000;
   const limit = process.constrainedMemory();
   // Without a limit, Node returns 0 or a huge number.
   return limit > 0 && limit < Number.MAX_SAFE_INTEGER ? limit : DEFAULT_MEMORY_BYTES;

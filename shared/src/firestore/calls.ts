@@ -7,7 +7,7 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { ConfigError, PermanentError, storeUnavailable, TransientError } from '../core/errors.ts';
-import { clock as aClock, type Shape, durationFrom, whole } from '../core/options.ts';
+import { clock as aClock, type Shape, durationFrom, integer } from '../core/options.ts';
 import { unavailable } from './errors.ts';
 
 export type CallOptions = Readonly<{
@@ -27,14 +27,17 @@ export type Calls = Readonly<{
   /** Rejects with `STORE_UNAVAILABLE` after a timeout or a server error. `cause` has the server's error. */
   call<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
   /** `alive` throws after the timeout. Call it first in the transaction, so that the client stops retrying. */
-  transaction<Result>(name: string, work: (alive: () => void) => Promise<Result>): Promise<Result>;
+  transaction<Result>(
+    name: string,
+    work: (assertNotTimedOut: () => void) => Promise<Result>,
+  ): Promise<Result>;
 }>;
 
 /** The checks for `CallOptions`, for adapters that accept these options. */
 export const CALL_SHAPE: Shape<Required<CallOptions>> = {
   callTimeout: durationFrom('1ms'),
   transactionTimeout: durationFrom('1ms'),
-  maxAttempts: whole(1),
+  maxAttempts: integer(1),
   clock: aClock,
 };
 
@@ -43,40 +46,40 @@ export function boundedCalls(options: CallOptions): Calls {
   const callMs = toMilliseconds(callTimeout, 'callTimeout');
   const transactionMs = toMilliseconds(transactionTimeout, 'transactionTimeout');
 
-  const within = <Result>(
+  const runWithTimeout = <Result>(
     name: string,
     limitMs: number,
-    work: (alive: () => void) => Promise<Result>,
+    work: (assertNotTimedOut: () => void) => Promise<Result>,
   ): Promise<Result> => {
-    let over = false;
-    const timedOut = (): Error =>
+    let hasTimedOut = false;
+    const timeoutError = (): Error =>
       storeUnavailable(`Firestore did not respond within ${limitMs} ms (${name}).`);
-    const late = (): Error => {
-      over = true;
-      return timedOut();
+    const onTimeout = (): Error => {
+      hasTimedOut = true;
+      return timeoutError();
     };
     const alive = (): void => {
-      if (over) throw timedOut();
+      if (hasTimedOut) throw timeoutError();
     };
     const call = async (): Promise<Result> => {
       try {
         return await work(alive);
       } catch (error) {
-        throw translated(name, error);
+        throw translateError(name, error);
       }
     };
-    return withTimeLimit(clock, limitMs, call, late);
+    return withTimeLimit(clock, limitMs, call, onTimeout);
   };
   return {
     clock,
     maxAttempts,
-    call: (name, work) => within(name, callMs, work),
-    transaction: (name, work) => within(name, transactionMs, work),
+    call: (name, work) => runWithTimeout(name, callMs, work),
+    transaction: (name, work) => runWithTimeout(name, transactionMs, work),
   };
 }
 
 /** The library's own errors keep their code, because they are not failures of the store. */
-function translated(name: string, error: unknown): unknown {
+function translateError(name: string, error: unknown): unknown {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
   return unavailable(error, name);

@@ -4,7 +4,7 @@
  * classes from the caller's client instead of importing them.
  */
 import type { FieldPath, FieldValue, Firestore, Timestamp } from '@google-cloud/firestore';
-import { refusedAs } from '../core/errors.ts';
+import { describedOptionError } from '../core/errors.ts';
 import { guardedFirestore } from '../google/client.ts';
 
 /** The value classes of one copy of the package. */
@@ -19,7 +19,7 @@ export function sdkOf(client: Firestore): FirestoreSdk {
   // The package's `module.exports` is the client's class, with all other exports as its properties.
   const sdk = (client as Firestore | undefined)?.constructor as Partial<FirestoreSdk> | undefined;
   if (sdk?.FieldPath && sdk.FieldValue && sdk.Timestamp) return sdk as FirestoreSdk;
-  throw refusedAs(
+  throw describedOptionError(
     'firestore',
     'not a server client for Firestore',
     'new Firestore() from @google-cloud/firestore, or getFirestore() from firebase-admin/firestore',

@@ -25,46 +25,46 @@ export type EventDocument = Readonly<{
 }>;
 
 /** Both have the same body. */
-const CREATED = 'google.cloud.firestore.document.v1.created';
-const CREATED_TYPES: readonly string[] = [CREATED, `${CREATED}.withAuthContext`];
+const CREATED_EVENT_TYPE = 'google.cloud.firestore.document.v1.created';
+const CREATED_TYPES: readonly string[] = [CREATED_EVENT_TYPE, `${CREATED_EVENT_TYPE}.withAuthContext`];
 /** The only content type that Eventarc uses for Firestore events. */
 const PROTOBUF = 'application/protobuf';
 
-const VALUE = 1;
-const NAME = 1;
+const VALUE_FIELD = 1;
+const NAME_FIELD = 1;
 
 /** Returns the created document. Throws PermanentError `EVENT_REFUSED` for any other event or a malformed body. */
 export function readCreatedDocument({ headers, rawBody }: DocumentEvent): EventDocument {
   const type = headerOf(headers, 'ce-type');
   if (type === undefined || !CREATED_TYPES.includes(type)) {
-    throw refusedEvent(`Header ce-type is ${shown(type)}. Expected: ${CREATED}.`);
+    throw invalidEventError(`Header ce-type is ${formatForError(type)}. Expected: ${CREATED_EVENT_TYPE}.`);
   }
   const contentType = headerOf(headers, 'content-type');
   if (contentType?.split(';', 1)[0]?.trim().toLowerCase() !== PROTOBUF) {
-    throw refusedEvent(`Header content-type is ${shown(contentType)}. Expected: ${PROTOBUF}.`);
+    throw invalidEventError(`Header content-type is ${formatForError(contentType)}. Expected: ${PROTOBUF}.`);
   }
-  const value = fieldOf(rawBody, VALUE);
-  if (value === undefined) throw refusedEvent('The event body has no document (field 1, value).');
-  const name = fieldOf(value, NAME);
-  return documentOf(name === undefined ? '' : textOf(name));
+  const value = fieldOf(rawBody, VALUE_FIELD);
+  if (value === undefined) throw invalidEventError('The event body has no document (field 1, value).');
+  const name = fieldOf(value, NAME_FIELD);
+  return parseDocumentName(name === undefined ? '' : textOf(name));
 }
 
-function documentOf(name: string): EventDocument {
-  const [, project, database, path] = NAMED.exec(name) ?? [];
+function parseDocumentName(name: string): EventDocument {
+  const [, project, database, path] = DOCUMENT_NAME_PATTERN.exec(name) ?? [];
   const segments = path?.split('/') ?? [];
   const isDocument = segments.length >= 2 && segments.length % 2 === 0 && !segments.includes('');
   if (project === undefined || database === undefined || !isDocument) {
     const accepted = 'projects/PROJECT/databases/DATABASE/documents/COLLECTION/ID';
-    throw refusedEvent(`The document name is ${shown(name)}. Expected: ${accepted}.`);
+    throw invalidEventError(`The document name is ${formatForError(name)}. Expected: ${accepted}.`);
   }
   return { project, database, collection: segments.slice(0, -1).join('/'), id: segments.at(-1) ?? '' };
 }
 
-const NAMED = /^projects\/([^/]+)\/databases\/([^/]+)\/documents\/(.+)$/s;
+const DOCUMENT_NAME_PATTERN = /^projects\/([^/]+)\/databases\/([^/]+)\/documents\/(.+)$/s;
 
 function headerOf(headers: DocumentEvent['headers'], name: string): string | undefined {
-  const found = Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
-  return typeof found === 'string' ? found : found?.join(', ');
+  const value = Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
+  return typeof value === 'string' ? value : value?.join(', ');
 }
 
 /** How a field is written: https://protobuf.dev/programming-guides/encoding/#structure. */
@@ -74,19 +74,19 @@ const BYTES = 2;
 const FIXED_32 = 5;
 
 /** Returns the bytes of a protobuf field. If the field occurs several times, the last one counts. */
-function fieldOf(message: Uint8Array, wanted: number): Uint8Array | undefined {
-  let found: Uint8Array | undefined;
-  for (let at = 0; at < message.length; ) {
-    const tag = varintAt(message, at);
+function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefined {
+  let fieldBytes: Uint8Array | undefined;
+  for (let offset = 0; offset < message.length; ) {
+    const tag = varintAt(message, offset);
     const [number, kind] = [Math.floor(tag.value / 8), tag.value % 8];
     const length = kind === BYTES ? varintAt(message, tag.end) : undefined;
     const from = length?.end ?? tag.end;
     const to = from + (length?.value ?? lengthOf(message, kind, from));
-    if (number === 0 || to > message.length) throw notProtobuf();
-    if (number === wanted && kind === BYTES) found = message.subarray(from, to);
-    at = to;
+    if (number === 0 || to > message.length) throw notProtobufError();
+    if (number === fieldNumber && kind === BYTES) fieldBytes = message.subarray(from, to);
+    offset = to;
   }
-  return found;
+  return fieldBytes;
 }
 
 function lengthOf(message: Uint8Array, kind: number, from: number): number {
@@ -99,40 +99,41 @@ function lengthOf(message: Uint8Array, kind: number, from: number): number {
       return 4;
     default:
       // This message has no groups, and other wire types do not exist.
-      throw notProtobuf();
+      throw notProtobufError();
   }
 }
 
 /** Seven bits in a byte, the lowest first; ten bytes hold 64 bits. */
-const MOST_BYTES = 10;
+const MAX_VARINT_BYTES = 10;
 
 function varintAt(message: Uint8Array, from: number): Readonly<{ value: number; end: number }> {
   let value = 0;
-  for (let index = 0; index < MOST_BYTES; index += 1) {
+  for (let index = 0; index < MAX_VARINT_BYTES; index += 1) {
     const byte = message[from + index];
     if (byte === undefined) break;
     // Exact up to 2^53, which exceeds any real length.
     value += (byte % 128) * 128 ** index;
     if (byte < 128) return { value, end: from + index + 1 };
   }
-  throw notProtobuf();
+  throw notProtobufError();
 }
 
 function textOf(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (error) {
-    throw refusedEvent('The document name is not UTF-8.', error);
+    throw invalidEventError('The document name is not UTF-8.', error);
   }
 }
 
-const notProtobuf = (): PermanentError => refusedEvent('The event body is not a DocumentEventData protobuf.');
+const notProtobufError = (): PermanentError =>
+  invalidEventError('The event body is not a DocumentEventData protobuf.');
 
-export const refusedEvent = (text: string, cause?: unknown): PermanentError =>
+export const invalidEventError = (text: string, cause?: unknown): PermanentError =>
   new PermanentError('EVENT_REFUSED', text, { cause });
 
 /** Shortens a value for an error message. */
-export function shown(value: string | undefined): string {
+export function formatForError(value: string | undefined): string {
   const text = value === undefined ? 'missing' : JSON.stringify(value);
   return text.length > 120 ? `${text.slice(0, 120)}…` : text;
 }

@@ -5,7 +5,7 @@
  * No Firestore error is permanent. Otherwise a missing permission would dead-letter every message.
  */
 import { storeUnavailable, textOf, TransientError } from '../core/errors.ts';
-import { verdictOf } from '../core/faults.ts';
+import { classifyServiceError } from '../core/faults.ts';
 
 const CODE = {
   invalidArgument: 3,
@@ -17,7 +17,7 @@ const CODE = {
 } as const;
 
 /** Whether a precondition failed: the document exists, has another update time, or is missing. */
-export function isRefused(error: unknown): boolean {
+export function isPreconditionFailure(error: unknown): boolean {
   const code = codeOf(error);
   return code === CODE.alreadyExists || code === CODE.failedPrecondition || code === CODE.notFound;
 }
@@ -29,19 +29,20 @@ export const isContention = (error: unknown): boolean => codeOf(error) === CODE.
  * Whether a write outside a transaction was rejected. ABORTED counts, because REST returns 409 for both it and
  * ALREADY_EXISTS, and because Google's emulator uses it for a lock conflict.
  */
-export const isWriteRefused = (error: unknown): boolean => isRefused(error) || isContention(error);
+export const isWriteRejected = (error: unknown): boolean =>
+  isPreconditionFailure(error) || isContention(error);
 
 /** Wraps a server error in `STORE_UNAVAILABLE`. `name` describes the call. */
 export function unavailable(error: unknown, name = 'a call'): TransientError {
   const code = codeOf(error);
-  const { text: hint } = verdictOf('firestore', error);
-  const shown = code === undefined ? '' : ` with code ${code}`;
-  const text = `Firestore: ${name} failed${shown}${hint === '' ? '' : ` (${hint})`}: ${textOf(error)}`;
+  const { text: hint } = classifyServiceError('firestore', error);
+  const codeSuffix = code === undefined ? '' : ` with code ${code}`;
+  const text = `Firestore: ${name} failed${codeSuffix}${hint === '' ? '' : ` (${hint})`}: ${textOf(error)}`;
   return storeUnavailable(text, error);
 }
 
 /** Codes that mean that the last commit attempt was not applied. The handler's own writes may be the cause. */
-const NOT_COMMITTED: ReadonlySet<unknown> = new Set([
+const NOT_COMMITTED_CODES: ReadonlySet<unknown> = new Set([
   CODE.invalidArgument,
   CODE.notFound,
   CODE.alreadyExists,
@@ -52,7 +53,7 @@ const NOT_COMMITTED: ReadonlySet<unknown> = new Set([
 /** Classifies a failed transaction as rejected, contended or of unknown outcome. */
 export function transactionFailure(error: unknown): TransientError {
   const options = { cause: error };
-  if (NOT_COMMITTED.has(codeOf(error))) {
+  if (NOT_COMMITTED_CODES.has(codeOf(error))) {
     const text = `Firestore rejected the commit: ${textOf(error)}`;
     return new TransientError('TRANSACTION_REFUSED', text, options);
   }

@@ -5,10 +5,10 @@
 type Order = 'ASCENDING' | 'DESCENDING';
 type Collection = Readonly<{ indexed: Readonly<Record<string, readonly Order[]>>; hasTtl: boolean }>;
 
-const UP = ['ASCENDING'] as const;
-const DOWN = ['DESCENDING'] as const;
-const BOTH = [...UP, ...DOWN] as const;
-const DESK_FIELDS = { byTime: BOTH, byGroup: BOTH, byKey: BOTH };
+const ASCENDING_ONLY = ['ASCENDING'] as const;
+const DESCENDING_ONLY = ['DESCENDING'] as const;
+const BOTH_ORDERS = [...ASCENDING_ONLY, ...DESCENDING_ONLY] as const;
+const DESK_FIELDS = { byTime: BOTH_ORDERS, byGroup: BOTH_ORDERS, byKey: BOTH_ORDERS };
 
 export const TTL_FIELD = 'expiresAt';
 
@@ -18,17 +18,26 @@ export const COLLECTIONS = {
   claims: { indexed: {}, hasTtl: true },
   counters: { indexed: {}, hasTtl: false },
   'dead-letters': { indexed: DESK_FIELDS, hasTtl: true },
-  'order-streams': { indexed: { readyAt: UP, waitingSince: UP, 'blocked.at': UP }, hasTtl: false },
-  'order-held': { indexed: { number: UP }, hasTtl: false },
-  'outbox-rows': { indexed: { pendingAt: UP, place: UP, failedAt: DOWN }, hasTtl: true },
-  'outbox-streams': { indexed: { blockedAt: DOWN }, hasTtl: false },
-  payload: { indexed: { expiresAt: UP }, hasTtl: true },
-  'payload-chunks': { indexed: { expiresAt: UP, unfinishedAt: UP }, hasTtl: true },
+  'order-streams': {
+    indexed: { readyAt: ASCENDING_ONLY, waitingSince: ASCENDING_ONLY, 'blocked.at': ASCENDING_ONLY },
+    hasTtl: false,
+  },
+  'order-held': { indexed: { number: ASCENDING_ONLY }, hasTtl: false },
+  'outbox-rows': {
+    indexed: { pendingAt: ASCENDING_ONLY, place: ASCENDING_ONLY, failedAt: DESCENDING_ONLY },
+    hasTtl: true,
+  },
+  'outbox-streams': { indexed: { blockedAt: DESCENDING_ONLY }, hasTtl: false },
+  payload: { indexed: { expiresAt: ASCENDING_ONLY }, hasTtl: true },
+  'payload-chunks': { indexed: { expiresAt: ASCENDING_ONLY, unfinishedAt: ASCENDING_ONLY }, hasTtl: true },
   plans: { indexed: DESK_FIELDS, hasTtl: true },
   'saga-steps': { indexed: {}, hasTtl: true },
-  'saga-traces': { indexed: { openSince: UP }, hasTtl: true },
-  sagas: { indexed: { wake: UP, byState: UP }, hasTtl: true },
-  schedules: { indexed: { sweep: UP, byKey: UP, byDueTime: UP }, hasTtl: true },
+  'saga-traces': { indexed: { openSince: ASCENDING_ONLY }, hasTtl: true },
+  sagas: { indexed: { wake: ASCENDING_ONLY, byState: ASCENDING_ONLY }, hasTtl: true },
+  schedules: {
+    indexed: { sweep: ASCENDING_ONLY, byKey: ASCENDING_ONLY, byDueTime: ASCENDING_ONLY },
+    hasTtl: true,
+  },
 } as const satisfies Readonly<Record<string, Collection>>;
 
 /** Returns the content of a firestore.indexes.json: https://firebase.google.com/docs/reference/firestore/indexes */

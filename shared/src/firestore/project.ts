@@ -7,7 +7,7 @@ type Client = Readonly<{ projectId: string }>;
 export const projectOf = (firestore: Firestore): string => (firestore as unknown as Client).projectId;
 
 /** Like `projectOf`, but returns undefined instead of throwing. */
-export function givenProjectOf(firestore: Firestore): string | undefined {
+export function tryProjectOf(firestore: Firestore): string | undefined {
   try {
     return projectOf(firestore);
   } catch {

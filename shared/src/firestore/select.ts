@@ -13,12 +13,12 @@ type WithCursorFields = Readonly<{
 
 /** Selects `fields` and every field that the query is ordered by. Call it after the last `where` and `orderBy`. */
 export function selectFields(query: Query, ...fields: readonly string[]): Query {
-  const ordered = (query as WithCursorFields)._queryOptions?.fieldOrders?.map(({ field }) => field);
-  const filtered = (query as WithCursorFields).getInequalityFilterFields?.();
+  const orderFields = (query as WithCursorFields)._queryOptions?.fieldOrders?.map(({ field }) => field);
+  const inequalityFields = (query as WithCursorFields).getInequalityFilterFields?.();
   // Neither is public. If a later client drops them, whole documents are larger but always safe.
-  if (ordered === undefined || filtered === undefined) return query;
+  if (orderFields === undefined || inequalityFields === undefined) return query;
   const paths = new Map(
-    [...ordered, ...filtered].map((path) => [(path as { toString(): string }).toString(), path]),
+    [...orderFields, ...inequalityFields].map((path) => [(path as { toString(): string }).toString(), path]),
   );
   const isSelected = (name: string): boolean =>
     name === '__name__' || fields.some((field) => `${name}.`.startsWith(`${field}.`));

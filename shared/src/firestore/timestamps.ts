@@ -1,7 +1,7 @@
 /** Helpers for Firestore timestamps, and for using a document's update time as its version in conditional writes. */
 import type { Precondition, Timestamp, WriteResult } from '@google-cloud/firestore';
 import type { Calls } from './calls.ts';
-import { isRefused } from './errors.ts';
+import { isPreconditionFailure } from './errors.ts';
 import type { FirestoreSdk } from './copy.ts';
 
 /** By shape, because `instanceof` is false for another copy of the package. Stored maps have no methods. */
@@ -15,22 +15,22 @@ export const timestampAt = (sdk: FirestoreSdk, milliseconds: number): Timestamp 
 /** Formats an update time as its seconds followed by nine digits of nanoseconds. */
 export const toVersion = (time: Timestamp): string =>
   `${time.seconds}${String(time.nanoseconds).padStart(9, '0')}`;
-export const toTime = (sdk: FirestoreSdk, version: string): Timestamp =>
+export const versionToTimestamp = (sdk: FirestoreSdk, version: string): Timestamp =>
   new sdk.Timestamp(Number(version.slice(0, -9)), Number(version.slice(-9)));
 /** The precondition that the document still has this version. */
-export const at = (sdk: FirestoreSdk, version: string): Precondition => ({
-  lastUpdateTime: toTime(sdk, version),
+export const versionPrecondition = (sdk: FirestoreSdk, version: string): Precondition => ({
+  lastUpdateTime: versionToTimestamp(sdk, version),
 });
 
 /** Runs a conditional write. Resolves with the new version, or with undefined if the precondition failed. */
-export const refusable =
+export const createConditionalWriter =
   ({ call }: Calls) =>
   async (name: string, write: () => Promise<WriteResult | undefined>): Promise<string | undefined> => {
     try {
       const result = await call(name, write);
       return result === undefined ? undefined : toVersion(result.writeTime);
     } catch (error) {
-      if (isRefused(error)) return undefined;
+      if (isPreconditionFailure(error)) return undefined;
       throw error;
     }
   };

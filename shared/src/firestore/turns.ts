@@ -13,9 +13,9 @@ import type {
   Precondition,
   WriteResult,
 } from '@google-cloud/firestore';
-import { turnBatch } from '../async/turn-batch.ts';
+import { tickBatch } from '../async/turn-batch.ts';
 
-export type DocumentTurns = Readonly<{
+export type BatchedDocuments = Readonly<{
   /** Rejects with code 6 (ALREADY_EXISTS) if the document exists. */
   create(id: string, fields: DocumentData): Promise<WriteResult>;
   update(id: string, fields: DocumentData, precondition: Precondition): Promise<WriteResult>;
@@ -23,37 +23,37 @@ export type DocumentTurns = Readonly<{
 }>;
 
 /** The maximum number of documents per read. The client splits writes into requests of 20. */
-const READS = 100;
+const MAX_READS_PER_REQUEST = 100;
 
-export function documentTurns(collection: CollectionReference): DocumentTurns {
+export function documentTurns(collection: CollectionReference): BatchedDocuments {
   const { firestore } = collection;
-  const write = turnBatch<Write, WriteResult>(setImmediate, (writes) => {
+  const write = tickBatch<Write, WriteResult>(setImmediate, (writes) => {
     const [first] = writes;
     if (first !== undefined && writes.length === 1) {
-      first.answer(alone(first.item));
+      first.answer(writeDirectly(first.item));
       return;
     }
     // Throttling is off because batching adds no traffic. Failed writes are not retried here.
     const writer = firestore.bulkWriter({ throttling: false });
     writer.onWriteError(() => false);
     try {
-      for (const { item, answer } of writes) answer(together(writer, item));
+      for (const { item, answer } of writes) answer(writeInBulk(writer, item));
     } finally {
       // Never rejects. A writer that is left open would keep the caller from terminating its client.
       void writer.close();
     }
   });
-  const get = turnBatch<DocumentReference, DocumentSnapshot>(setImmediate, (reads) => {
+  const get = tickBatch<DocumentReference, DocumentSnapshot>(setImmediate, (reads) => {
     const [first] = reads;
     if (first !== undefined && reads.length === 1) {
       first.answer(first.item.get());
       return;
     }
-    for (let from = 0; from < reads.length; from += READS) {
-      const some = reads.slice(from, from + READS);
-      const found = firestore.getAll(...some.map(({ item }) => item));
-      some.forEach(({ item, answer }, index) =>
-        answer(found.then((snapshots) => theOne(snapshots[index], item))),
+    for (let from = 0; from < reads.length; from += MAX_READS_PER_REQUEST) {
+      const chunk = reads.slice(from, from + MAX_READS_PER_REQUEST);
+      const pendingSnapshots = firestore.getAll(...chunk.map(({ item }) => item));
+      chunk.forEach(({ item, answer }, index) =>
+        answer(pendingSnapshots.then((snapshots) => requireSnapshot(snapshots[index], item))),
       );
     }
   });
@@ -67,15 +67,18 @@ export function documentTurns(collection: CollectionReference): DocumentTurns {
 /** A write without a precondition creates the document. */
 type Write = Readonly<{ document: DocumentReference; fields: DocumentData; precondition?: Precondition }>;
 
-const alone = ({ document, fields, precondition }: Write): Promise<WriteResult> =>
+const writeDirectly = ({ document, fields, precondition }: Write): Promise<WriteResult> =>
   precondition === undefined ? document.create(fields) : document.update(fields, precondition);
 
-const together = (writer: BulkWriter, { document, fields, precondition }: Write): Promise<WriteResult> =>
+const writeInBulk = (writer: BulkWriter, { document, fields, precondition }: Write): Promise<WriteResult> =>
   precondition === undefined
     ? writer.create(document, fields)
     : writer.update(document, fields, precondition);
 
-function theOne(snapshot: DocumentSnapshot | undefined, { path }: DocumentReference): DocumentSnapshot {
+function requireSnapshot(
+  snapshot: DocumentSnapshot | undefined,
+  { path }: DocumentReference,
+): DocumentSnapshot {
   if (snapshot?.ref.path !== path) throw new Error(`Firestore returned no result for ${path}.`);
   return snapshot;
 }

@@ -8,19 +8,19 @@
 import type { CollectionReference, DocumentReference, DocumentSnapshot } from '@google-cloud/firestore';
 import type { ConfigError } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
-import { cacheCheck, type MigrationCheck, notMigrated } from '../core/unmigrated.ts';
+import { cacheCheck, type MigrationCheck, notMigratedError } from '../core/unmigrated.ts';
 import type { Calls } from './calls.ts';
 import { inRange } from './pages.ts';
 import { selectFields } from './select.ts';
 import { fieldOf } from './values.ts';
 import { sdkOf } from './copy.ts';
 
-const CALL = 'check for unmigrated data';
+const CALL_NAME = 'check for unmigrated data';
 /** How many documents are read from a collection that may also contain documents of another kind. */
-const SAMPLE = 5;
+const SAMPLE_SIZE = 5;
 
 const cachedQuery = (calls: Calls, query: MigrationCheck): MigrationCheck =>
-  cacheCheck(calls.clock, (consumer) => calls.call(CALL, () => query(consumer)));
+  cacheCheck(calls.clock, (consumer) => calls.call(CALL_NAME, () => query(consumer)));
 
 type OldStreams = Readonly<{
   check: MigrationCheck;
@@ -36,21 +36,21 @@ export function oldStreams(order: CollectionReference, calls: Calls): OldStreams
     if ((await selectFields(keysOf(consumer)).limit(1).get()).empty) return undefined;
     // The upgrade keeps the old documents, and sets this flag after it has moved all of them.
     if ((await parentOf(consumer).get()).get('upgraded') === true) return undefined;
-    return notMigrated(`ordered streams of the consumer "${consumer}" in ${order.path}`);
+    return notMigratedError(`ordered streams of the consumer "${consumer}" in ${order.path}`);
   });
   // Saves a read per redelivery. The IDs expire with their finding.
-  const knownOld = new WeakMap<ConfigError, Set<string>>();
+  const oldStreamIdsByFinding = new WeakMap<ConfigError, Set<string>>();
   return {
     check,
     async assertNew(consumer, key) {
       const finding = await check(consumer);
       if (finding === undefined) return;
       const id = hashOf(consumer, key);
-      const ids = knownOld.get(finding) ?? new Set<string>();
-      knownOld.set(finding, ids);
+      const ids = oldStreamIdsByFinding.get(finding) ?? new Set<string>();
+      oldStreamIdsByFinding.set(finding, ids);
       if (!ids.has(id)) {
-        const old = await calls.call(CALL, () => keysOf(consumer).doc(id).get());
-        if (!old.exists || old.get('v') === 'moved') return;
+        const oldDocument = await calls.call(CALL_NAME, () => keysOf(consumer).doc(id).get());
+        if (!oldDocument.exists || oldDocument.get('v') === 'moved') return;
         ids.add(id);
       }
       throw finding;
@@ -70,8 +70,8 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
   const inboxPath = /^(.*[^/])-rows$/.exec(rows.path)?.[1] ?? 'pubsub-guarantees-outbox';
   const inboxRows = selectFields(rows.firestore.collection(inboxPath), 'v', 'key');
   const checkInbox = cachedQuery(calls, async () =>
-    (await inboxRows.limit(SAMPLE).get()).docs.some(isOldInboxRow)
-      ? notMigrated(`unpublished inbox messages in ${inboxPath}`)
+    (await inboxRows.limit(SAMPLE_SIZE).get()).docs.some(isOldInboxRow)
+      ? notMigratedError(`unpublished inbox messages in ${inboxPath}`)
       : undefined,
   );
   const checkOutbox = cachedQuery(calls, async () => {
@@ -79,10 +79,10 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
     const pending = await selectFields(rows.where('pendingAt', '>=', new sdk.Timestamp(0, 0)))
       .limit(1)
       .get();
-    if (!pending.empty) return notMigrated(`unpublished outbox rows in ${rows.path}`);
-    const { docs } = await selectFields(streams, 'v').limit(SAMPLE).get();
+    if (!pending.empty) return notMigratedError(`unpublished outbox rows in ${rows.path}`);
+    const { docs } = await selectFields(streams, 'v').limit(SAMPLE_SIZE).get();
     const hasOldStream = docs.some((document) => document.id !== 'bound' && fieldOf(document, 'v') === 1);
-    return hasOldStream ? notMigrated(`outbox streams in ${streams.path}`) : undefined;
+    return hasOldStream ? notMigratedError(`outbox streams in ${streams.path}`) : undefined;
   });
   return {
     check: async () => (await checkOutbox('')) ?? checkInbox(''),
@@ -94,7 +94,7 @@ export function oldOutbox(rows: CollectionReference, streams: CollectionReferenc
         .startAt(prefix)
         .endAt(`${prefix}~`)
         .limit(1);
-      if (!(await calls.call(CALL, () => query.get())).empty) throw finding;
+      if (!(await calls.call(CALL_NAME, () => query.get())).empty) throw finding;
     },
   };
 }
@@ -108,6 +108,6 @@ export function oldSchedules(entries: CollectionReference, calls: Calls): Migrat
     // After the consumer's hash, an old `sweep` has a 16-digit time. A current one has a 3-digit shard and a slash.
     const range = { field: 'sweep', from: `${hashOf(consumer)}/0000`, to: `${hashOf(consumer)}/000:` };
     if ((await selectFields(inRange(entries, range, 1)).get()).empty) return undefined;
-    return notMigrated(`pending schedules of the consumer "${consumer}" in ${entries.path}`);
+    return notMigratedError(`pending schedules of the consumer "${consumer}" in ${entries.path}`);
   });
 }

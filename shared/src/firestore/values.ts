@@ -29,13 +29,13 @@ type Results = Readonly<{ docs: readonly QueryDocumentSnapshot[]; readTime: Time
  * Enforces a query's limit on its results. If the query stream breaks after the last document, older clients resume it
  * without a limit.
  */
-export const atMost = (limit: number, { docs, readTime }: Results): Results => ({
+export const limitResults = (limit: number, { docs, readTime }: Results): Results => ({
   docs: docs.slice(0, limit),
   readTime,
 });
 
-export const getAtMost = async (query: Query, limit: number): Promise<readonly QueryDocumentSnapshot[]> =>
-  atMost(limit, await query.limit(limit).get()).docs;
+export const getWithLimit = async (query: Query, limit: number): Promise<readonly QueryDocumentSnapshot[]> =>
+  limitResults(limit, await query.limit(limit).get()).docs;
 
 /** An integer beyond 2^53 becomes an unsafe number, which each adapter's own validation rejects. */
 function withoutBigInts(value: unknown): unknown {

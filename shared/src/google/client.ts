@@ -11,18 +11,18 @@ type Startable = { initialize(): Promise<unknown> };
 /** https://grpc.io/docs/guides/status-codes/ */
 const UNAUTHENTICATED = 16;
 
-const guarded = new WeakSet<object>();
+const patchedClients = new WeakSet<object>();
 
 /** Patches and returns the client. A second call changes nothing. */
-export function guardedStart<Client extends object>(client: Client): Client {
-  if (guarded.has(client) || !isStartable(client)) return client;
-  guarded.add(client);
+export function guardClientStart<Client extends object>(client: Client): Client {
+  if (patchedClients.has(client) || !isStartable(client)) return client;
+  patchedClients.add(client);
   const initialize = client.initialize.bind(client);
-  return Object.assign(client, { initialize: () => observed(client, initialize()) });
+  return Object.assign(client, { initialize: () => handleStartFailure(client, initialize()) });
 }
 
-function observed(client: Startable, stub: Promise<unknown>): Promise<unknown> {
-  const shown = stub.catch((error: unknown) => {
+function handleStartFailure(client: Startable, stub: Promise<unknown>): Promise<unknown> {
+  const handled = stub.catch((error: unknown) => {
     for (const [name, value] of Object.entries<unknown>(client)) {
       if (value === stub) Reflect.set(client, name, undefined);
     }
@@ -31,13 +31,13 @@ function observed(client: Startable, stub: Promise<unknown>): Promise<unknown> {
     throw error;
   });
   // Older clients call `this.initialize()` and ignore the result.
-  shown.then(undefined, () => undefined);
-  const rethrown = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
-    const next = shown.then(undefined, onFailure);
+  handled.then(undefined, () => undefined);
+  const catchHandled = (onFailure: (error: unknown) => unknown): Promise<unknown> => {
+    const next = handled.then(undefined, onFailure);
     next.then(undefined, () => undefined);
     return next;
   };
-  return Object.assign(shown, { catch: rethrown });
+  return Object.assign(handled, { catch: catchHandled });
 }
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
@@ -49,28 +49,28 @@ const isStartable = (client: object): client is Startable =>
  */
 export function guardedFirestore<Client extends object>(firestore: Client): Client {
   const pool: unknown = Reflect.get(firestore, '_clientPool');
-  if (guarded.has(firestore) || typeof pool !== 'object' || pool === null) return firestore;
-  guarded.add(firestore);
-  const make: unknown = Reflect.get(pool, 'clientFactory');
-  if (typeof make === 'function') {
+  if (patchedClients.has(firestore) || typeof pool !== 'object' || pool === null) return firestore;
+  patchedClients.add(firestore);
+  const factory: unknown = Reflect.get(pool, 'clientFactory');
+  if (typeof factory === 'function') {
     Reflect.set(pool, 'clientFactory', (...args: unknown[]): unknown => {
-      const made: unknown = Reflect.apply(make, pool, args);
-      return isObject(made) ? guardedStart(made) : made;
+      const created: unknown = Reflect.apply(factory, pool, args);
+      return isObject(created) ? guardClientStart(created) : created;
     });
   }
   const made: unknown = Reflect.get(pool, 'activeClients');
-  if (made instanceof Map) for (const client of made.keys()) if (isObject(client)) guardedStart(client);
+  if (made instanceof Map) for (const client of made.keys()) if (isObject(client)) guardClientStart(client);
   return firestore;
 }
 
 /** The Pub/Sub client creates one generated client per service, on first use. */
 export function guardedPubsub<Client extends object>(pubsub: Client): Client {
-  const get: unknown = Reflect.get(pubsub, 'getClientAsync_');
-  if (guarded.has(pubsub) || typeof get !== 'function') return pubsub;
-  guarded.add(pubsub);
+  const getClient: unknown = Reflect.get(pubsub, 'getClientAsync_');
+  if (patchedClients.has(pubsub) || typeof getClient !== 'function') return pubsub;
+  patchedClients.add(pubsub);
   Reflect.set(pubsub, 'getClientAsync_', async (...args: unknown[]): Promise<unknown> => {
-    const made: unknown = await Reflect.apply(get, pubsub, args);
-    return isObject(made) ? guardedStart(made) : made;
+    const client: unknown = await Reflect.apply(getClient, pubsub, args);
+    return isObject(client) ? guardClientStart(client) : client;
   });
   return pubsub;
 }

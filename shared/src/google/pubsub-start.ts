@@ -4,20 +4,21 @@
  */
 import { connect } from 'node:net';
 import type { PubSub } from '@google-cloud/pubsub';
-import { refusedAs, textOf } from '../core/errors.ts';
+import { describedOptionError, textOf } from '../core/errors.ts';
 import { statusOf } from '../core/faults.ts';
 import type { Log } from '../core/log.ts';
 
-const OLDEST_NODE = 22;
+const MIN_NODE_VERSION = 22;
 /** The timeout for an address that never responds. The kernel accepts connections even for a busy server. */
-const CONNECT_MS = 3_000;
+const CONNECT_TIMEOUT_MS = 3_000;
 /** https://grpc.io/docs/guides/status-codes/ */
 const NOT_FOUND = 5;
 const UNAUTHENTICATED = 16;
 
 /** Throws ConfigError on an old Node version. npm only warns about `engines`, and every message would fail later. */
 export function checkNode(version = process.versions.node): void {
-  if (Number.parseInt(version, 10) < OLDEST_NODE) throw refusedAs('Node', version, `${OLDEST_NODE} or later`);
+  if (Number.parseInt(version, 10) < MIN_NODE_VERSION)
+    throw describedOptionError('Node', version, `${MIN_NODE_VERSION} or later`);
 }
 
 /** `host:port` of the emulator that the client talks to; undefined for Google's service. */
@@ -38,7 +39,7 @@ export function checkEmulator(client: PubSub, log: Log): void {
   if (!URL.canParse(`tcp://${address}`)) return report();
   const { hostname, port } = new URL(`tcp://${address}`);
   const host = hostname.replaceAll(/[[\]]/g, '');
-  const socket = connect({ host, port: Number(port), timeout: CONNECT_MS }).unref();
+  const socket = connect({ host, port: Number(port), timeout: CONNECT_TIMEOUT_MS }).unref();
   socket.once('connect', () => socket.destroy()).once('error', report);
   // A process that got no CPU time sees the timeout first, and the connection in the same turn.
   socket.once('timeout', () => setImmediate(() => socket.destroy(new Error('no answer'))));

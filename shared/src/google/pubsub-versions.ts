@@ -14,12 +14,12 @@ const subscriberOf = (owner: Message | Subscription): Subscriber | undefined =>
   Reflect.get(owner, '_subscriber') as Subscriber | undefined;
 
 /**
- * Ends the stream at once, and closes the subscription after its messages have been acked or nacked. `answered` resolves
+ * Ends the stream at once, and closes the subscription after its messages have been acked or nacked. `waitForAcks` resolves
  * then. Since 5.2 the client does this itself. Earlier versions drop every ack that follows `close`.
  */
 export async function drainAndClose(
   subscription: Subscription,
-  answered: () => Promise<unknown>,
+  waitForAcks: () => Promise<unknown>,
 ): Promise<void> {
   const subscriber = subscriberOf(subscription);
   // `isEmpty` was added together with `closeOptions`.
@@ -27,7 +27,7 @@ export async function drainAndClose(
     // The end of the stream would close an open subscriber.
     subscriber.isOpen = false;
     subscriber._stream.destroy();
-    await answered();
+    await waitForAcks();
     // The stream reports its end in a later tick, and `close` does nothing unless the subscriber is open.
     await new Promise((resolve) => setImmediate(resolve));
     subscriber.isOpen = true;

@@ -24,11 +24,11 @@ export type MemberLines = Map<unknown, Map<string, number>>;
 
 export function documentOf(value: unknown, lines: MemberLines): Document {
   const lineOf = (path: Path): number => {
-    let [holder, line] = [value, 1];
+    let [container, line] = [value, 1];
     for (const key of path) {
-      const found = lines.get(holder)?.get(String(key));
-      if (found === undefined) break;
-      [holder, line] = [Reflect.get(holder as object, key), found];
+      const memberLine = lines.get(container)?.get(String(key));
+      if (memberLine === undefined) break;
+      [container, line] = [Reflect.get(container as object, key), memberLine];
     }
     return line;
   };

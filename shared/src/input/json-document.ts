@@ -37,7 +37,7 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
   const text = normalize(source).replaceAll(/(?<=^|\n)[ \t]*#[^\n]*/g, '');
   rejectCodeFence(text, name, firstLine);
   const root: unknown[] = [];
-  const open: object[] = [root];
+  const openContainers: object[] = [root];
   const lines: MemberLines = new Map();
   let key = '';
   let count = 0;
@@ -46,32 +46,32 @@ export function parseJsonDocument(source: string, name: string, firstLine = 1): 
     throw new InputError(name, firstLine + line, problem);
   };
   const addMember = (member: string, line: number): void => {
-    const members = lines.get(open.at(-1)) ?? new Map<string, number>();
-    const first = members.get(member);
-    if (first !== undefined) reject(line, duplicateKey(member, first));
-    lines.set(open.at(-1), members.set(member, firstLine + line));
+    const members = lines.get(openContainers.at(-1)) ?? new Map<string, number>();
+    const firstSeenLine = members.get(member);
+    if (firstSeenLine !== undefined) reject(line, duplicateKey(member, firstSeenLine));
+    lines.set(openContainers.at(-1), members.set(member, firstLine + line));
     key = member;
   };
   const add = (value: unknown, line: number): void => {
     if (++count > MAX_DOCUMENT_VALUES) reject(line, TOO_MANY_VALUES);
-    const holder = open.at(-1);
-    if (Array.isArray(holder)) addMember(String(holder.length), line);
+    const container = openContainers.at(-1);
+    if (Array.isArray(container)) addMember(String(container.length), line);
     // Assignment would treat the key __proto__ as the prototype.
-    Object.defineProperty(holder, key, { value, enumerable: true, writable: true, configurable: true });
+    Object.defineProperty(container, key, { value, enumerable: true, writable: true, configurable: true });
   };
-  const begin = (holder: object, line: number): void => {
-    add(holder, line);
-    if (open.push(holder) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP);
+  const beginContainer = (container: object, line: number): void => {
+    add(container, line);
+    if (openContainers.push(container) > MAX_DOCUMENT_DEPTH + 1) reject(line, TOO_DEEP);
   };
 
   const { printParseErrorCode, visit } = (jsonc ??= loadJsonc());
   visit(
     text,
     {
-      onObjectBegin: (_offset, _length, line) => begin({}, line),
-      onArrayBegin: (_offset, _length, line) => begin([], line),
-      onObjectEnd: () => void open.pop(),
-      onArrayEnd: () => void open.pop(),
+      onObjectBegin: (_offset, _length, line) => beginContainer({}, line),
+      onArrayBegin: (_offset, _length, line) => beginContainer([], line),
+      onObjectEnd: () => void openContainers.pop(),
+      onArrayEnd: () => void openContainers.pop(),
       onObjectProperty: (property, _offset, _length, line) => addMember(property, line),
       onLiteralValue(value: unknown, offset, length, line) {
         const problem =

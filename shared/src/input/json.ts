@@ -17,13 +17,16 @@ export const { rawJSON: rawJson } = JSON as JSON & Readonly<{ rawJSON: (text: st
 /** Whether a bigint may be written as its digits. */
 export type BigintRule = (value: bigint) => boolean;
 
-const withDigits = (value: unknown, allows: BigintRule | undefined): unknown =>
-  typeof value === 'bigint' && allows?.(value) === true ? rawJson(String(value)) : value;
+const withRawBigint = (value: unknown, isBigintAllowed: BigintRule | undefined): unknown =>
+  typeof value === 'bigint' && isBigintAllowed?.(value) === true ? rawJson(String(value)) : value;
 
 /** `JSON.stringify` that writes the allowed bigints, and returns undefined instead of throwing. */
-export function stringify(value: unknown, allows?: BigintRule): string | undefined {
+export function stringify(value: unknown, isBigintAllowed?: BigintRule): string | undefined {
   try {
-    return JSON.stringify(value, allows && ((_key, member: unknown) => withDigits(member, allows)));
+    return JSON.stringify(
+      value,
+      isBigintAllowed && ((_key, member: unknown) => withRawBigint(member, isBigintAllowed)),
+    );
   } catch {
     return undefined;
   }
@@ -33,24 +36,24 @@ export function stringify(value: unknown, allows?: BigintRule): string | undefin
  * `JSON.stringify` that throws a JsonError instead of changing a value. The error gives the value's path, starting
  * with `name`. As in `JSON.stringify`, `toJSON` is called (so a Date becomes a string) and undefined properties are omitted.
  */
-export function encodeJson(value: unknown, name: string, allows?: BigintRule): string {
-  const holders: unknown[] = [];
+export function encodeJson(value: unknown, name: string, isBigintAllowed?: BigintRule): string {
+  const ancestors: unknown[] = [];
   const keys: string[] = [];
   const reject = (problem: string): JsonError => {
-    const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(holders[index])));
+    const steps = keys.slice(1).map((key, index) => pathStep(key, Array.isArray(ancestors[index])));
     return new JsonError(`${name}${steps.join('').slice(0, 200)} ${problem}`);
   };
-  function check(this: Readonly<Record<string, unknown>>, key: string, given: unknown): unknown {
-    const member = withDigits(given, allows);
-    while (holders.length > 0 && holders.at(-1) !== this) holders.pop();
-    keys.length = holders.length;
+  function check(this: Readonly<Record<string, unknown>>, key: string, rawValue: unknown): unknown {
+    const member = withRawBigint(rawValue, isBigintAllowed);
+    while (ancestors.length > 0 && ancestors.at(-1) !== this) ancestors.pop();
+    keys.length = ancestors.length;
     keys.push(key);
-    if (member === undefined && holders.length > 0 && !Array.isArray(this)) return undefined;
+    if (member === undefined && ancestors.length > 0 && !Array.isArray(this)) return undefined;
     const kind = member === null && this[key] instanceof Date ? 'an invalid Date' : unsupportedKind(member);
     if (kind !== undefined) throw reject(`is ${kind}, which JSON cannot represent`);
     if (typeof member !== 'object' || member === null) return member;
-    if (holders.includes(member)) throw reject('is a circular reference, which JSON cannot represent');
-    if (holders.push(member) > MAX_JSON_DEPTH) throw tooDeep(name, MAX_JSON_DEPTH);
+    if (ancestors.includes(member)) throw reject('is a circular reference, which JSON cannot represent');
+    if (ancestors.push(member) > MAX_JSON_DEPTH) throw tooDeep(name, MAX_JSON_DEPTH);
     return member;
   }
   try {
@@ -90,19 +93,19 @@ const [QUOTE, BACKSLASH, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = B
 /** Throws a JsonError if JSON text, or its UTF-8 bytes, nests too deeply. It takes one pass and copies nothing. */
 export function checkJsonDepth(json: string | Uint8Array, name: string, maxDepth = MAX_JSON_DEPTH): void {
   const text = typeof json === 'string' ? json : Buffer.from(json.buffer, json.byteOffset, json.length);
-  const codeAt = (at: number) => (typeof text === 'string' ? text.charCodeAt(at) : text[at]);
-  const isEscaped = (at: number): boolean => {
-    let start = at;
+  const codeAt = (index: number) => (typeof text === 'string' ? text.charCodeAt(index) : text[index]);
+  const isEscaped = (index: number): boolean => {
+    let start = index;
     while (codeAt(start - 1) === BACKSLASH) start -= 1;
-    return (at - start) % 2 === 1;
+    return (index - start) % 2 === 1;
   };
-  for (let at = 0, depth = 0; at < text.length; at += 1) {
-    const code = codeAt(at);
+  for (let index = 0, depth = 0; index < text.length; index += 1) {
+    const code = codeAt(index);
     if (code === QUOTE) {
       // A native search skips the megabytes of base64 in a push request.
-      do at = text.indexOf('"', at + 1);
-      while (at >= 0 && isEscaped(at));
-      if (at < 0) return;
+      do index = text.indexOf('"', index + 1);
+      while (index >= 0 && isEscaped(index));
+      if (index < 0) return;
     } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
     else if ((code === OPEN_ARRAY || code === OPEN_OBJECT) && ++depth > maxDepth)
       throw tooDeep(name, maxDepth);
@@ -153,15 +156,15 @@ export function decodeJson(
   name: string,
   onLargeInteger?: (digits: string) => unknown,
 ): unknown {
-  const where = (key: string): string => (key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`);
+  const locationOf = (key: string): string => (key === '' ? '' : ` at ${JSON.stringify(key.slice(0, 60))}`);
   const convert = (digits: string, key: string): unknown => {
     if (onLargeInteger !== undefined) return onLargeInteger(digits);
     throw new JsonError(
-      `${name} has an integer${where(key)} beyond 2^53, which would be rounded. Write it as a string`,
+      `${name} has an integer${locationOf(key)} beyond 2^53, which would be rounded. Write it as a string`,
     );
   };
   const rejectOverflow = (key: string): never => {
-    throw new JsonError(`${name} has a number${where(key)} that is too large`);
+    throw new JsonError(`${name} has a number${locationOf(key)} that is too large`);
   };
   return readJson(json, name, (text) => parseJson(text, convert, rejectOverflow));
 }

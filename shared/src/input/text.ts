@@ -118,8 +118,8 @@ function firstInvalidByte(bytes: Buffer): number {
 function lineAt(bytes: Buffer, offset: number): number {
   const [CR, LF] = [0x0d, 0x0a];
   let line = 1;
-  for (let at = 0; at < offset; at += 1) {
-    if (bytes[at] === LF || (bytes[at] === CR && bytes[at + 1] !== LF)) line += 1;
+  for (let index = 0; index < offset; index += 1) {
+    if (bytes[index] === LF || (bytes[index] === CR && bytes[index + 1] !== LF)) line += 1;
   }
   return line;
 }

@@ -60,12 +60,15 @@ function parseYaml(text: string, name: string): Document {
   const source = { yaml, lineAt, reject };
   // The library's own check for duplicate keys takes quadratic time.
   const composer = new yaml.Composer({ merge: true, stringKeys: true, uniqueKeys: false });
-  const [document, second] = composer.compose(tokensOf(text, counter, source));
+  const [document, secondDocument] = composer.compose(tokensOf(text, counter, source));
   if (document !== undefined) checkSpaces(document, text, source);
   const [problem] = [...(document?.errors ?? []), ...(document?.warnings ?? [])];
   if (problem !== undefined) reject(problem.pos[0], problem.message.replaceAll(/\s+/g, ' '));
-  if (second !== undefined && !(yaml.isScalar(second.contents) && second.contents.source === '')) {
-    reject(second.range[0], 'a second YAML document starts here. Remove the --- line');
+  if (
+    secondDocument !== undefined &&
+    !(yaml.isScalar(secondDocument.contents) && secondDocument.contents.source === '')
+  ) {
+    reject(secondDocument.range[0], 'a second YAML document starts here. Remove the --- line');
   }
   if (document === undefined) return documentOf(undefined, new Map());
   checkNodes(document, source);
@@ -166,9 +169,9 @@ function checkSpaces(document: Yaml.Document, text: string, { yaml, reject }: So
   yaml.visit(document, {
     Scalar(_key, { type, range }) {
       if (type !== 'PLAIN' || !range) return;
-      const at = text.slice(range[0], range[1]).search(/^ *(?:-|[^\s:]+:)?(?! )[\p{Zs}\u200B]/mu);
-      if (at >= 0)
-        reject(range[0] + at, 'a no-break space or another invisible character is used as a space');
+      const matchIndex = text.slice(range[0], range[1]).search(/^ *(?:-|[^\s:]+:)?(?! )[\p{Zs}\u200B]/mu);
+      if (matchIndex >= 0)
+        reject(range[0] + matchIndex, 'a no-break space or another invisible character is used as a space');
     },
   });
 }

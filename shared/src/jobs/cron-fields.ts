@@ -69,8 +69,8 @@ export function findCronProblem(cron: string, isValid: (cron: string) => boolean
   }
   for (const { field, text } of fields) {
     for (const item of text.split(',')) {
-      const alone = FIELDS.map((other) => (other === field ? normalizeField(field, item) : '*'));
-      if (item === '' || !isValid(alone.join(' ')))
+      const singleItemFields = FIELDS.map((other) => (other === field ? normalizeField(field, item) : '*'));
+      if (item === '' || !isValid(singleItemFields.join(' ')))
         return `in the ${field.name} field, ${describeProblem(field, item)}`;
     }
   }
@@ -79,17 +79,17 @@ export function findCronProblem(cron: string, isValid: (cron: string) => boolean
 
 function describeProblem(field: Field, item: string): string {
   if (item === '') return 'a list has an empty item';
-  const shown = JSON.stringify(item.slice(0, 40));
+  const quotedItem = JSON.stringify(item.slice(0, 40));
   const { min, max, names } = field;
   const [range = '', step] = item.split('/');
   const isValue = (text: string): boolean => valueOf(field, normalizeField(field, text)) !== undefined;
-  const ends = range.split('-');
-  if (range !== '*' && (ends.length > 2 || !ends.every(isValue))) {
-    const orNames = names === undefined ? '' : ` or a name such as ${names[0]?.slice(0, 3).toUpperCase()}`;
-    return `${shown} is not a value or range from ${min} to ${max}${orNames}`;
+  const rangeEnds = range.split('-');
+  if (range !== '*' && (rangeEnds.length > 2 || !rangeEnds.every(isValue))) {
+    const namesHint = names === undefined ? '' : ` or a name such as ${names[0]?.slice(0, 3).toUpperCase()}`;
+    return `${quotedItem} is not a value or range from ${min} to ${max}${namesHint}`;
   }
   const maxStep = names?.length ?? max - min + 1;
   if (step === undefined || !/^\d+$/.test(step) || Number(step) < 1 || Number(step) > maxStep)
-    return `the step of ${shown} is not an integer from 1 to ${maxStep}`;
-  return `schedulers disagree on the meaning of ${shown}, so list its values instead`;
+    return `the step of ${quotedItem} is not an integer from 1 to ${maxStep}`;
+  return `schedulers disagree on the meaning of ${quotedItem}, so list its values instead`;
 }

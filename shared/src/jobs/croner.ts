@@ -7,7 +7,7 @@
  * both repeated hours.
  */
 import { Cron } from 'croner';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { findCronProblem, normalizeCron } from './cron-fields.ts';
 
 /** Times are whole seconds, given in milliseconds since the epoch. */
@@ -18,7 +18,8 @@ export type DueTimes = Readonly<{
   before(ms: number): number | undefined;
 }>;
 
-const EXPRESSION = 'a cron expression of five fields, or of six with seconds first, for example "30 2 * * *"';
+const EXPECTED_EXPRESSION =
+  'a cron expression of five fields, or of six with seconds first, for example "30 2 * * *"';
 /** Expressions have no year field, so any starting time shows whether one ever fires. */
 const ANY_TIME = new Date('2024-01-01T00:00:00Z');
 
@@ -27,26 +28,26 @@ export function cronTimes(path: string, cron: string, timeZone: string): DueTime
   try {
     new Intl.DateTimeFormat('en', { timeZone });
   } catch {
-    throw refused(`${path}.timeZone`, timeZone, 'an IANA time zone, for example "Europe/Warsaw"');
+    throw optionError(`${path}.timeZone`, timeZone, 'an IANA time zone, for example "Europe/Warsaw"');
   }
-  const found = parsed(cron, timeZone) ?? parsed(normalizeCron(cron), timeZone);
-  if (found === undefined) {
-    const problem = findCronProblem(cron, (one) => parsed(one, timeZone) !== undefined);
-    throw refused(`${path}.cron`, cron, `${EXPRESSION}. This one is invalid: ${problem}`);
+  const schedule = tryParseCron(cron, timeZone) ?? tryParseCron(normalizeCron(cron), timeZone);
+  if (schedule === undefined) {
+    const problem = findCronProblem(cron, (candidate) => tryParseCron(candidate, timeZone) !== undefined);
+    throw optionError(`${path}.cron`, cron, `${EXPECTED_EXPRESSION}. This one is invalid: ${problem}`);
   }
-  if (found.nextRun(ANY_TIME) === null)
-    throw refused(`${path}.cron`, cron, 'an expression that matches at least one date');
+  if (schedule.nextRun(ANY_TIME) === null)
+    throw optionError(`${path}.cron`, cron, 'an expression that matches at least one date');
   return {
-    after: (ms) => found.nextRun(new Date(ms))?.getTime(),
-    before: (ms) => found.previousRuns(1, new Date(ms))[0]?.getTime(),
+    after: (ms) => schedule.nextRun(new Date(ms))?.getTime(),
+    before: (ms) => schedule.previousRuns(1, new Date(ms))[0]?.getTime(),
   };
 }
 
-function parsed(cron: string, timezone: string): Cron | undefined {
+function tryParseCron(cron: string, timezone: string): Cron | undefined {
   try {
-    const found = new Cron(cron, { timezone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
+    const schedule = new Cron(cron, { timezone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
     // Without a pattern, croner has read the string as a single date.
-    return found.getPattern() === undefined ? undefined : found;
+    return schedule.getPattern() === undefined ? undefined : schedule;
   } catch {
     return undefined;
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { backoffMs, choose, claim, type JobRecord, rankOf, settle, tokenAfter } from './decide.ts';
+import { backoffMs, chooseJobs, claim, type JobRecord, rankOf, settle, tokenAfter } from './decide.ts';
 import { checkJobs, type NewJob, type Priority } from './job.ts';
 
 const record = (change: Partial<JobRecord>): JobRecord => ({
@@ -50,7 +50,7 @@ test('T27: a job overtakes a higher-priority job after waiting ageingMs longer p
       const levels = Math.min(above, 9 - low);
       const head = record({ id: 1, priority: low as Priority });
       const high = record({ id: 2, priority: (low + levels) as Priority, runAtMs: laterMs });
-      const [first] = choose([high, head], { ...QUERY, ageingMs });
+      const [first] = chooseJobs([high, head], { ...QUERY, ageingMs });
       if (laterMs > levels * ageingMs) assert.equal(first, head);
       if (laterMs < levels * ageingMs) assert.equal(first, high);
       assert.equal(rankOf(head, ageingMs) < rankOf(high, ageingMs), first === head);
@@ -62,7 +62,7 @@ test('T10: a claim takes at most one suspect, and only if it ranks first or a sl
   const ready = [1, 2, 3, 4].map((id) => record({ id, runAtMs: 100 }));
   const suspects = [5, 6].map((id) => record({ id, crashes: 1, runAtMs: 200 }));
   const ids = (records: readonly JobRecord[], change = {}): number[] =>
-    choose(records, { ...QUERY, ...change }).map(({ id }) => id);
+    chooseJobs(records, { ...QUERY, ...change }).map(({ id }) => id);
   assert.deepEqual(ids([...suspects, ...ready]), [1, 2, 3]);
   assert.deepEqual(ids([...suspects, ...ready], { limit: 5 }), [5, 1, 2, 3, 4]);
   assert.deepEqual(ids([...suspects, ...ready], { limit: 5, suspect: false }), [1, 2, 3, 4]);

@@ -2,7 +2,7 @@
  * The job state machine. Each function is pure and takes a record and the store's time, so a store only has to read,
  * decide and write atomically. A function returns undefined if nothing changes.
  */
-import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
 import { hashOf } from '../core/hash.ts';
 import type { ClaimQuery, Ending, HeldJob } from './job-store.ts';
 import {
@@ -12,7 +12,7 @@ import {
   type JobError,
   type JobState,
   type Json,
-  MOST_CRASHES,
+  MAX_CRASHES,
   type Priority,
 } from './job.ts';
 
@@ -91,10 +91,10 @@ export const renew = (record: JobRecord, held: HeldJob, leaseMs: number, nowMs: 
   isHeldBy(record, held) ? { ...record, leaseUntilMs: nowMs + leaseMs } : undefined;
 
 export function settle(record: JobRecord, held: HeldJob, ending: Ending, nowMs: number): Change | undefined {
-  return isHeldBy(record, held) ? ended(record, ending, nowMs) : undefined;
+  return isHeldBy(record, held) ? applyEnding(record, ending, nowMs) : undefined;
 }
 
-function ended(record: JobRecord, ending: Ending, nowMs: number): Change {
+function applyEnding(record: JobRecord, ending: Ending, nowMs: number): Change {
   switch (ending.kind) {
     case 'done':
       return { kind: 'ended', state: 'done', record, reason: NO_ERROR };
@@ -128,7 +128,7 @@ export function rescue(record: JobRecord, nowMs: number): Change | undefined {
   const crashes = record.crashes + 1;
   const crashed = { ...record, crashes, owner: undefined, call: undefined };
   if (record.cancelAsked) return { kind: 'ended', state: 'cancelled', record: crashed, reason: NO_ERROR };
-  if (record.attempts >= record.maxAttempts || crashes >= MOST_CRASHES) {
+  if (record.attempts >= record.maxAttempts || crashes >= MAX_CRASHES) {
     return { kind: 'ended', state: 'dead', record: crashed, reason: CRASHED };
   }
   return { kind: 'kept', record: { ...crashed, state: 'ready', error: CRASHED } };
@@ -209,20 +209,19 @@ export const claimedJob = (record: JobRecord): ClaimedJob => ({
 
 /** Lower ranks are claimed first. Each priority level is worth `ageingMs` of waiting. */
 export const rankOf = ({ priority, runAtMs }: Pick<JobRecord, 'priority' | 'runAtMs'>, ageingMs: number) =>
-  runAtMs - priority * Math.min(ageingMs, STRICT_MS);
+  runAtMs - priority * Math.min(ageingMs, STRICT_AGEING_MS);
 
 /** About 31 years per priority level, which makes priorities strict. */
-export const STRICT_MS = 1e12;
+export const STRICT_AGEING_MS = 1e12;
 
 /**
  * Chooses the jobs for a claim. A level is one role and priority. Levels are ordered by the rank of their oldest job,
  * and jobs within a level by time. If the query allows a suspect, one is included if it ranks first or a slot is left.
  */
-export function choose(records: Iterable<JobRecord>, query: ClaimQuery): readonly JobRecord[] {
+export function chooseJobs(records: Iterable<JobRecord>, query: ClaimQuery): readonly JobRecord[] {
   const roles = new Set(query.roles.map(({ role }) => role));
   const ready = [...records].filter(({ state, role }) => state === 'ready' && roles.has(role));
-  const byTime = (one: JobRecord, other: JobRecord): number =>
-    one.runAtMs - other.runAtMs || one.id - other.id;
+  const byTime = (a: JobRecord, b: JobRecord): number => a.runAtMs - b.runAtMs || a.id - b.id;
   const levels = [
     ...Map.groupBy(
       ready.filter(({ crashes }) => crashes === 0),
@@ -231,15 +230,18 @@ export function choose(records: Iterable<JobRecord>, query: ClaimQuery): readonl
   ].map((level) => level.toSorted(byTime));
   const rank = (record: JobRecord | undefined): number =>
     record === undefined ? Infinity : rankOf(record, query.ageingMs);
-  const others = levels.toSorted((one, other) => rank(one[0]) - rank(other[0])).flat();
+  const regularJobs = levels.toSorted((a, b) => rank(a[0]) - rank(b[0])).flat();
   const suspect = query.suspect
-    ? ready.filter(({ crashes }) => crashes > 0).toSorted((one, other) => rank(one) - rank(other))[0]
+    ? ready.filter(({ crashes }) => crashes > 0).toSorted((a, b) => rank(a) - rank(b))[0]
     : undefined;
-  const isDue = suspect !== undefined && (rank(suspect) <= rank(others[0]) || others.length < query.limit);
-  return isDue ? [suspect, ...others.slice(0, query.limit - 1)] : others.slice(0, query.limit);
+  const includesSuspect =
+    suspect !== undefined && (rank(suspect) <= rank(regularJobs[0]) || regularJobs.length < query.limit);
+  return includesSuspect
+    ? [suspect, ...regularJobs.slice(0, query.limit - 1)]
+    : regularJobs.slice(0, query.limit);
 }
 
-export type Backoff = Growth;
+export type Backoff = BackoffRange;
 
 /** Exponential backoff with 50% jitter, so that jobs that failed together are not retried together. */
 export const backoffMs = (attempt: number, backoff: Backoff, random: number): number =>
@@ -248,14 +250,14 @@ export const backoffMs = (attempt: number, backoff: Backoff, random: number): nu
 export const keyHash = (key: string): string => hashOf('job key', key);
 
 export const fingerprintOf = (job: Readonly<{ role: string; kind: string; payload: Json }>): string =>
-  hashOf(job.role, job.kind, canonical(JSON.parse(JSON.stringify(job.payload)) as Json));
+  hashOf(job.role, job.kind, toCanonicalJson(JSON.parse(JSON.stringify(job.payload)) as Json));
 
 /** Serializes with sorted object keys, so that key order does not matter, as in `jsonb`. */
-function canonical(value: Json | undefined): string {
-  if (Array.isArray(value)) return `[${value.map((item: Json) => canonical(item)).join(',')}]`;
+function toCanonicalJson(value: Json | undefined): string {
+  if (Array.isArray(value)) return `[${value.map((item: Json) => toCanonicalJson(item)).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   const members = Object.entries(value as Readonly<Record<string, Json | undefined>>)
     .filter(([, member]) => member !== undefined)
-    .toSorted(([one], [other]) => (one < other ? -1 : 1));
-  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${canonical(member)}`).join(',')}}`;
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${toCanonicalJson(member)}`).join(',')}}`;
 }

@@ -37,12 +37,12 @@ export function enqueueing(
     try {
       const job = toJob(message);
       const key = `message ${identify(message, context).key}`;
-      const [answer] = await queue.submit([{ ...job, key: job.key ?? key }]);
-      if (answer?.kind === 'conflict') {
-        const text = `The message's job key belongs to job ${answer.first}, which has a different role, kind or payload.`;
+      const [result] = await queue.submit([{ ...job, key: job.key ?? key }]);
+      if (result?.kind === 'conflict') {
+        const text = `The message's job key belongs to job ${result.first}, which has a different role, kind or payload.`;
         return deadLetter(new PermanentError('KEY_CONFLICT', text));
       }
-      if (answer?.kind === 'repeated') return ack('duplicate');
+      if (result?.kind === 'repeated') return ack('duplicate');
       // A wake-up is only a hint, so it is not awaited.
       void queue.wake(job.role);
       return ack();

@@ -9,8 +9,8 @@ import { faultOf } from '../core/errors.ts';
 import type { ClaimedJob } from './job.ts';
 import type { ClaimQuery, Ending, ExchangeAnswer, JobStore, Settled } from './job-store.ts';
 import { measureRun, measureStart } from './measures.ts';
-import { endOfRefusal } from './outcome.ts';
-import { reportLostLease, reportRefused, reportSettled, reportStolen } from './report.ts';
+import { rejectionToEnding } from './outcome.ts';
+import { reportLostLease, reportRejectedResult, reportSettled, reportStolen } from './report.ts';
 import { type Run, type RunEnd, startRun } from './run.ts';
 import { addJitter, type StoreLink } from './store-link.ts';
 import type { WorkerSettings } from './worker-options.ts';
@@ -22,7 +22,7 @@ export type WorkerRules = Readonly<{
   /** Whether a handler may start with this much of its lease left. */
   mayStart(leftMs: number, leaseMs: number): boolean;
   /** Whether a suspect (a job that has crashed before) may be claimed beside those in flight. */
-  asksForSuspect(suspectsInHand: number): boolean;
+  asksForSuspect(runningSuspects: number): boolean;
   /** Whether the worker asks the store about a claim with an unknown outcome. */
   adopts: boolean;
 }>;
@@ -48,7 +48,7 @@ type Batch = Readonly<{
 /** Keeps the statement of one call small. */
 const MAX_SETTLEMENTS = 500;
 /** Before a settlement is sent again after another transaction has blocked it. */
-const CONTENTION_PAUSE_MS = 1_000;
+const CONTENTION_BACKOFF_MS = 1_000;
 
 /** All times are on the monotonic clock. */
 export class JobExchange<Tx> {
@@ -94,10 +94,10 @@ export class JobExchange<Tx> {
   sendDue(): void {
     const batch = this.#collectBatch();
     const isEmpty = batch.renewing.length === 0 && batch.settling.length === 0 && batch.claim === undefined;
-    const [unknown] = this.#unknownClaims;
-    const adopts = unknown !== undefined && (isEmpty || !this.#wasAdoptionLast);
+    const [unknownClaim] = this.#unknownClaims;
+    const adopts = unknownClaim !== undefined && (isEmpty || !this.#wasAdoptionLast);
     this.#wasAdoptionLast = adopts;
-    if (adopts) this.#sendAdoption(...unknown);
+    if (adopts) this.#sendAdoption(...unknownClaim);
     else this.#sendBatch(batch);
   }
 
@@ -201,8 +201,8 @@ export class JobExchange<Tx> {
     for (const job of jobs) {
       const role = settings.roles.get(job.role);
       if (role === undefined) continue;
-      const hasRoom = this.#freeSlots() > 0 && (job.crashes === 0 || acceptsSuspect);
-      if (hasRoom && rules.mayStart(role.leaseMs - elapsedMs(clock, leaseStart), role.leaseMs)) {
+      const hasFreeSlot = this.#freeSlots() > 0 && (job.crashes === 0 || acceptsSuspect);
+      if (hasFreeSlot && rules.mayStart(role.leaseMs - elapsedMs(clock, leaseStart), role.leaseMs)) {
         const handler = Object.hasOwn(role.handle, job.kind) ? role.handle[job.kind] : undefined;
         this.#track(startRun({ store, clock, log, random }, job, leaseStart, { ...role, handler }));
       } else {
@@ -253,13 +253,13 @@ export class JobExchange<Tx> {
       case 'stolen':
         return reportStolen(log, job);
       case 'refused': {
-        reportRefused(log, job, result.error);
+        reportRejectedResult(log, job, result.error);
         if (faultOf(result.error) === 'store')
-          return this.#queueSettlement(job, ending, clock.monotonic() + CONTENTION_PAUSE_MS);
+          return this.#queueSettlement(job, ending, clock.monotonic() + CONTENTION_BACKOFF_MS);
         const backoff = roles.get(job.role)?.backoff ?? { minMs: 0, maxMs: 0 };
         // If the store rejects the failure too, the lease expires and counts as a crash.
         if (ending.kind === 'done')
-          this.#queueSettlement(job, endOfRefusal(result.error, job, backoff, random()));
+          this.#queueSettlement(job, rejectionToEnding(result.error, job, backoff, random()));
       }
     }
   }

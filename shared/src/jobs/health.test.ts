@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
-import { judge, thresholdsOf, type Vitals } from './health.ts';
+import { evaluateHealth, thresholdsOf, type Vitals } from './health.ts';
 import { jobs } from './jobs.ts';
 import { memoryJobs } from './memory/index.ts';
 
@@ -16,7 +16,7 @@ const GOOD: Vitals = {
   unseen: [],
 };
 const codes = (change: Partial<Vitals>): readonly string[] =>
-  judge({ ...GOOD, ...change }, thresholdsOf({})).problems.map(({ code }) => code);
+  evaluateHealth({ ...GOOD, ...change }, thresholdsOf({})).problems.map(({ code }) => code);
 
 test('the health check reports a problem above each threshold, but not at the threshold', () => {
   assert.deepEqual(codes({}), []);

@@ -1,6 +1,6 @@
 /** Evaluates the queue's health. The figures come from the database, so they do not depend on which process asks. */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { checkOptions, duration, durationFrom, whole } from '../core/options.ts';
+import { checkOptions, duration, durationFrom, integer } from '../core/options.ts';
 
 /** The server's oldest snapshot, which keeps vacuum from removing dead rows. */
 export type Snapshot = Readonly<{
@@ -34,21 +34,21 @@ export type Vitals = Readonly<{
 }>;
 
 /** A job counts towards `Vitals.failing` from this many consecutive uncounted failures. */
-export const FAILING_AFTER = 5;
+export const FAILING_THRESHOLD = 5;
 
-export const SAMPLE_EVERY_MS = 60_000;
+export const SAMPLE_INTERVAL_MS = 60_000;
 export const SAMPLE_RETENTION_MS = 86_400_000;
 
 /** Summarizes a period from its backlog samples and its jobs' waiting times. */
-export function windowOf(
+export function summarizePeriod(
   samples: readonly Readonly<{ backlog: number }>[],
   waitsMs: readonly number[],
 ): Pick<Vitals, 'meanBacklog' | 'coveredMs' | 'pickUpP95Ms'> {
   const sum = samples.reduce((total, { backlog }) => total + backlog, 0);
   return {
     meanBacklog: samples.length === 0 ? undefined : sum / samples.length,
-    coveredMs: samples.length * SAMPLE_EVERY_MS,
-    pickUpP95Ms: waitsMs.toSorted((one, other) => one - other)[Math.ceil(waitsMs.length * 0.95) - 1],
+    coveredMs: samples.length * SAMPLE_INTERVAL_MS,
+    pickUpP95Ms: waitsMs.toSorted((a, b) => a - b)[Math.ceil(waitsMs.length * 0.95) - 1],
   };
 }
 
@@ -89,7 +89,7 @@ export type Thresholds = Readonly<{
 /** Applies the defaults. Throws ConfigError for an invalid option. */
 export function thresholdsOf(options: HealthOptions): Thresholds {
   checkOptions<HealthOptions>(options, {
-    backlog: whole(0),
+    backlog: integer(0),
     backlogFor: durationFrom('1m', '24h'),
     pickUpP95: duration,
     snapshotAge: duration,
@@ -105,7 +105,7 @@ export function thresholdsOf(options: HealthOptions): Thresholds {
 }
 
 /** The mean backlog is ignored until its samples cover half of the period. */
-export function judge(vitals: Vitals, thresholds: Thresholds): Health {
+export function evaluateHealth(vitals: Vitals, thresholds: Thresholds): Health {
   const problems: HealthProblem[] = [];
   const { meanBacklog, coveredMs, pickUpP95Ms, longestWaitMs, snapshot, failing = 0 } = vitals;
   const isCovered = coveredMs >= thresholds.backlogForMs / 2;
@@ -128,7 +128,7 @@ export function judge(vitals: Vitals, thresholds: Thresholds): Health {
     problems.push({ code: 'OLD_SNAPSHOT', text });
   }
   if (failing > 0) {
-    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_AFTER} times in a row without using an attempt. Run "jobs list" to see the errors.`;
+    const text = `${failing} ${failing === 1 ? 'job has' : 'jobs have'} failed at least ${FAILING_THRESHOLD} times in a row without using an attempt. Run "jobs list" to see the errors.`;
     problems.push({ code: 'FAILING', text });
   }
   return { ok: problems.length === 0, problems, vitals };

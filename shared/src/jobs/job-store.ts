@@ -81,7 +81,7 @@ export type Settled = Readonly<
   | { kind: 'refused'; error: unknown }
 >;
 
-export const keyConflict = (first: string): PermanentError =>
+export const keyConflictError = (first: string): PermanentError =>
   new PermanentError(
     'KEY_CONFLICT',
     `A follow-up job's key belongs to job ${first}, which has a different role, kind or payload.`,
@@ -101,7 +101,7 @@ export type JobTransaction<Tx> = Readonly<{
 }>;
 
 /** Writes a completed job's messages to an outbox, in the job's transaction. */
-export type JobOutboxOf<Tx> = Readonly<{
+export type JobOutboxWriter<Tx> = Readonly<{
   /** Rejects with PermanentError for a message that cannot be published. */
   add(tx: Tx, held: HeldJob, messages: readonly OutgoingMessage[]): Promise<void>;
 }>;
@@ -146,7 +146,7 @@ export type Depths = Readonly<{
   dead: number;
   suspects: number;
 }>;
-export const MOST_COUNTED = 10_001;
+export const MAX_JOB_COUNT = 10_001;
 
 /** Identifies a recurring job by its role, name and cron expression. */
 export type RecurrenceId = Readonly<{ role: string; name: string; cron: string }>;
@@ -195,7 +195,7 @@ export type JobStore<Tx> = JobWriter<Tx> &
      * stored on claimed jobs. A claim counts an attempt and must be durable when this resolves. A call never claims a
      * job that it settles.
      */
-    exchange(owner: string, call: number, what: Exchange): Promise<ExchangeAnswer>;
+    exchange(owner: string, call: number, request: Exchange): Promise<ExchangeAnswer>;
     /**
      * Returns the jobs that an earlier call with an unknown outcome has claimed. If that call is applied later, its
      * leases expire.
@@ -240,7 +240,7 @@ export type JobStore<Tx> = JobWriter<Tx> &
      * Atomically advances the recurrence to `toMs` and enqueues its jobs, skipping those whose keys exist. If its
      * progress is no longer `fromMs`, it changes nothing and returns false.
      */
-    recur(what: Recur): Promise<boolean>;
+    recur(request: Recur): Promise<boolean>;
     /**
      * Deletes expired records in small batches and takes this minute's backlog sample. Several processes can call it at
      * once.
@@ -254,7 +254,7 @@ export type JobStore<Tx> = JobWriter<Tx> &
      */
     reserve?(signal: AbortSignal): void;
     /**
-     * Calls `woken` for every wake-up until `signal` is aborted. After a reconnect, it calls `woken` without a role.
+     * Calls `onWake` for every wake-up until `signal` is aborted. After a reconnect, it calls `onWake` without a role.
      */
-    listen?(woken: (role?: string) => void, signal: AbortSignal): Promise<void>;
+    listen?(onWake: (role?: string) => void, signal: AbortSignal): Promise<void>;
   }>;

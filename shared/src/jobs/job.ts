@@ -10,7 +10,7 @@ import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts
 import { PermanentError, textOf } from '../core/errors.ts';
 import { encodeLeniently } from '../core/lenient-json.ts';
 import { byteLength, type OutgoingMessage } from '../core/message.ts';
-import { shownValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/shown-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
 
 /** A value that JSON can represent. */
@@ -122,7 +122,7 @@ export const JOB_LIMITS = {
 export const DEFAULT_PRIORITY: Priority = 5;
 export const DEFAULT_ATTEMPTS = 3;
 /** A job is dead after this many crashes, even if it has attempts left. */
-export const MOST_CRASHES = 3;
+export const MAX_CRASHES = 3;
 
 export const PRIORITIES: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
@@ -142,28 +142,29 @@ export type CheckedJob = Readonly<{
   traceparent: string | undefined;
 }>;
 
-const NAME = /^[A-Za-z0-9_.-]{1,100}$/;
+const NAME_PATTERN = /^[A-Za-z0-9_.-]{1,100}$/;
 
 /** Validates all jobs. Throws PermanentError `INVALID_JOB` or `LIMIT_EXCEEDED`, naming the invalid field. */
 export function checkJobs(jobs: readonly NewJob[]): readonly CheckedJob[] {
-  const given: unknown = jobs;
-  if (!Array.isArray(given)) throw invalid('jobs', given, 'an array of jobs');
-  if (jobs.length > JOB_LIMITS.batch) throw tooLarge('jobs', `${jobs.length} jobs`, `${JOB_LIMITS.batch}`);
+  const input: unknown = jobs;
+  if (!Array.isArray(input)) throw invalidJobError('jobs', input, 'an array of jobs');
+  if (jobs.length > JOB_LIMITS.batch)
+    throw limitExceededError('jobs', `${jobs.length} jobs`, `${JOB_LIMITS.batch}`);
   const traceparent = activeTraceparent();
   return jobs.map((job, index) => checkJob(`jobs[${index}]`, job, traceparent));
 }
 
 function checkJob(path: string, job: NewJob, traceparent: string | undefined): CheckedJob {
-  const given: unknown = job;
-  if (typeof given !== 'object' || given === null)
-    throw invalid(path, given, 'an object with role, kind and payload');
+  const input: unknown = job;
+  if (typeof input !== 'object' || input === null)
+    throw invalidJobError(path, input, 'an object with role, kind and payload');
   const { role, kind, payload, key, limitKey, priority = DEFAULT_PRIORITY, after, at } = job;
   const { maxAttempts = DEFAULT_ATTEMPTS } = job;
   for (const name of Object.keys(job)) {
-    if (!KNOWN.has(name))
+    if (!JOB_FIELDS.has(name))
       throw new PermanentError(
         'INVALID_JOB',
-        `${path}.${name} is not a job field. Known fields: ${[...KNOWN].join(', ')}.`,
+        `${path}.${name} is not a job field. Known fields: ${[...JOB_FIELDS].join(', ')}.`,
       );
   }
   checkName(`${path}.role`, role);
@@ -171,19 +172,24 @@ function checkJob(path: string, job: NewJob, traceparent: string | undefined): C
   checkPayload(`${path}.payload`, payload);
   if (key !== undefined) checkKey(`${path}.key`, key, JOB_LIMITS.keyBytes);
   if (limitKey !== undefined) checkKey(`${path}.limitKey`, limitKey, JOB_LIMITS.limitKeyBytes);
-  if (!PRIORITIES.includes(priority)) throw invalid(`${path}.priority`, priority, 'an integer from 0 to 9');
+  if (!PRIORITIES.includes(priority))
+    throw invalidJobError(`${path}.priority`, priority, 'an integer from 0 to 9');
   if (!Number.isSafeInteger(maxAttempts) || maxAttempts < 1 || maxAttempts > JOB_LIMITS.maxAttempts) {
-    throw invalid(`${path}.maxAttempts`, maxAttempts, `an integer from 1 to ${JOB_LIMITS.maxAttempts}`);
+    throw invalidJobError(
+      `${path}.maxAttempts`,
+      maxAttempts,
+      `an integer from 1 to ${JOB_LIMITS.maxAttempts}`,
+    );
   }
   if (after !== undefined && at !== undefined)
-    throw invalid(`${path}.at`, at, 'no value, because "after" is set');
-  const atMs = at === undefined ? undefined : timeOf(`${path}.at`, at);
+    throw invalidJobError(`${path}.at`, at, 'no value, because "after" is set');
+  const atMs = at === undefined ? undefined : checkTime(`${path}.at`, at);
   const delayMs = after === undefined ? 0 : parseDuration(after);
-  if (delayMs === undefined) throw invalid(`${path}.after`, after, DURATION_FORM);
+  if (delayMs === undefined) throw invalidJobError(`${path}.after`, after, DURATION_FORM);
   return { role, kind, payload, key, limitKey, priority, delayMs, atMs, maxAttempts, traceparent };
 }
 
-const KNOWN: ReadonlySet<string> = new Set([
+const JOB_FIELDS: ReadonlySet<string> = new Set([
   'role',
   'kind',
   'payload',
@@ -197,8 +203,8 @@ const KNOWN: ReadonlySet<string> = new Set([
 
 /** Throws PermanentError for an invalid role or kind name. */
 export function checkName(path: string, name: unknown): void {
-  if (typeof name === 'string' && NAME.test(name)) return;
-  throw invalid(
+  if (typeof name === 'string' && NAME_PATTERN.test(name)) return;
+  throw invalidJobError(
     path,
     name,
     `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`,
@@ -208,16 +214,17 @@ export function checkName(path: string, name: unknown): void {
 /** A job ID is a positive integer that fits a Postgres bigint. */
 export const isJobId = (id: string): boolean => /^[1-9]\d{0,18}$/.test(id) && BigInt(id) < 2n ** 63n;
 
-function checkKey(path: string, key: unknown, most: number): void {
+function checkKey(path: string, key: unknown, maxBytes: number): void {
   if (typeof key !== 'string' || key === '' || !key.isWellFormed() || key.includes('\0')) {
-    throw invalid(path, key, 'a non-empty, well-formed string without U+0000');
+    throw invalidJobError(path, key, 'a non-empty, well-formed string without U+0000');
   }
   const size = byteLength(key);
-  if (size > most) throw tooLarge(path, `${size} bytes`, `${most} bytes`);
+  if (size > maxBytes) throw limitExceededError(path, `${size} bytes`, `${maxBytes} bytes`);
 }
 
 function checkPayload(path: string, payload: unknown): void {
-  if (payload === undefined || payload instanceof Promise) throw invalid(path, payload, 'a JSON value');
+  if (payload === undefined || payload instanceof Promise)
+    throw invalidJobError(path, payload, 'a JSON value');
   let text: string;
   try {
     text = encodeLeniently(payload, path);
@@ -233,22 +240,22 @@ function checkPayload(path: string, payload: unknown): void {
   }
   const size = byteLength(text);
   if (size <= JOB_LIMITS.payloadBytes) return;
-  throw tooLarge(
+  throw limitExceededError(
     path,
     `${size} bytes`,
     `${JOB_LIMITS.payloadBytes} bytes. Store larger data elsewhere and enqueue a reference`,
   );
 }
 
-function timeOf(path: string, at: unknown): number {
-  const isTime = at instanceof Date && at.getTime() >= 0 && at.getTime() < LAST_MS;
-  if (!isTime) throw invalid(path, at, 'a Date from 1970 to 9999');
+function checkTime(path: string, at: unknown): number {
+  const isTime = at instanceof Date && at.getTime() >= 0 && at.getTime() < MAX_TIME_MS;
+  if (!isTime) throw invalidJobError(path, at, 'a Date from 1970 to 9999');
   return at.getTime();
 }
 
-const LAST_MS = Date.UTC(9_999, 11, 31);
+const MAX_TIME_MS = Date.UTC(9_999, 11, 31);
 
-const invalid = (path: string, value: unknown, accepted: string): PermanentError =>
-  new PermanentError('INVALID_JOB', `${path} is ${shownValue(value)}. Expected: ${accepted}.`);
-const tooLarge = (path: string, size: string, accepted: string): PermanentError =>
+const invalidJobError = (path: string, value: unknown, accepted: string): PermanentError =>
+  new PermanentError('INVALID_JOB', `${path} is ${formatValue(value)}. Expected: ${accepted}.`);
+const limitExceededError = (path: string, size: string, accepted: string): PermanentError =>
   new PermanentError('LIMIT_EXCEEDED', `${path} has ${size}. The limit is ${accepted}.`);

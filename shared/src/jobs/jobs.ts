@@ -10,13 +10,13 @@ import {
   port,
   text,
   duration,
-  whole,
+  integer,
 } from '../core/options.ts';
-import { type Health, type HealthOptions, judge, thresholdsOf } from './health.ts';
+import { type Health, type HealthOptions, evaluateHealth, thresholdsOf } from './health.ts';
 import { checkName, type Enqueued, isJobId, type NewJob } from './job.ts';
 import type { DeadPage, Depths, JobStore, Tidied } from './job-store.ts';
 import { measureEnqueued } from './measures.ts';
-import { coalesced } from './wake.ts';
+import { coalesceWakeUps } from './wake.ts';
 
 export type JobsOptions = Readonly<{
   /** Default: the system clock. */
@@ -73,8 +73,8 @@ type JobQueue<Tx> = Jobs<Tx> &
     deleteExpired(): Promise<Tidied>;
   }>;
 
-const PAGE = 100;
-const MOST_PAGE = 1_000;
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 1_000;
 
 /**
  * Creates the queue API for a job store. Throws ConfigError for an invalid option.
@@ -89,29 +89,29 @@ const MOST_PAGE = 1_000;
 export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQueue<Tx> {
   port(
     ['write', 'submit', 'wake', 'cancel', 'dead', 'relaunch', 'discard', 'look', 'vitals', 'tidy'],
-    EXAMPLE,
+    EXPECTED_STORE,
   )('store', store);
   checkOptions<JobsOptions>(options, {
     clock: aClock,
     wakeEvery: duration,
   });
   const { clock = systemClock(), wakeEvery = '100ms' } = options;
-  const wake = coalesced(clock, toMilliseconds(wakeEvery, 'wakeEvery'), (role) => store.wake(role));
+  const wake = coalesceWakeUps(clock, toMilliseconds(wakeEvery, 'wakeEvery'), (role) => store.wake(role));
   const counts = async (role?: string): Promise<Depths> => {
     if (role !== undefined) checkName('role', role);
     return store.look(role);
   };
   const deleteExpired = (): Promise<Tidied> => store.tidy();
   return {
-    async enqueue(tx, list) {
-      const answers = await store.write(tx, list);
-      measureEnqueued(list, answers);
-      return answers;
+    async enqueue(tx, newJobs) {
+      const results = await store.write(tx, newJobs);
+      measureEnqueued(newJobs, results);
+      return results;
     },
-    async submit(list) {
-      const answers = await store.submit(list);
-      measureEnqueued(list, answers);
-      return answers;
+    async submit(newJobs) {
+      const results = await store.submit(newJobs);
+      measureEnqueued(newJobs, results);
+      return results;
     },
     async wake(role) {
       checkName('role', role);
@@ -121,8 +121,8 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQue
       return store.cancel(checkId(id));
     },
     async dead(query = {}) {
-      checkOptions<DeadQuery>(query, { role: anyText, limit: whole(1, MOST_PAGE), after: anyText });
-      const { role, limit = PAGE, after } = query;
+      checkOptions<DeadQuery>(query, { role: anyText, limit: integer(1, MAX_PAGE_SIZE), after: anyText });
+      const { role, limit = DEFAULT_PAGE_SIZE, after } = query;
       if (role !== undefined) checkName('role', role);
       return store.dead({
         limit,
@@ -140,14 +140,14 @@ export function jobs<Tx>(store: JobStore<Tx>, options: JobsOptions = {}): JobQue
     look: counts,
     async health(thresholds = {}) {
       const checked = thresholdsOf(thresholds);
-      return judge(await store.vitals(checked.backlogForMs), checked);
+      return evaluateHealth(await store.vitals(checked.backlogForMs), checked);
     },
     deleteExpired,
     tidy: deleteExpired,
   };
 }
 
-const EXAMPLE = 'a job store, for example postgresJobs(pool)';
+const EXPECTED_STORE = 'a job store, for example postgresJobs(pool)';
 
 function checkId(id: unknown): string {
   if (typeof id === 'string' && isJobId(id)) return id;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { JobRecord } from './decide.ts';
-import { chooseWithin, limitsOf, roleLimits, type Usage } from './limits.ts';
+import { chooseWithinLimits, toClaimLimits, checkRoleLimits, type Usage } from './limits.ts';
 
 const record = (change: Partial<JobRecord>): JobRecord => ({
   id: 1,
@@ -64,7 +64,7 @@ test('T35: chooseWithin claims as many jobs as the limits allow, and no more', (
         ...(startsPerKey !== undefined && { startsPerKey: { most: startsPerKey, perMs: 1_000 } }),
       };
       const roles = [{ role: 'r', leaseMs: 1, limits }];
-      const taken = chooseWithin(records, { roles, limit, suspect, ageingMs: 60_000 }, usage);
+      const taken = chooseWithinLimits(records, { roles, limit, suspect, ageingMs: 60_000 }, usage);
 
       const roomOf = (...mosts: readonly (number | undefined)[]) =>
         Math.min(...mosts.map((most) => most ?? Infinity));
@@ -101,9 +101,9 @@ test('roleLimits rejects an invalid limit and names its path', () => {
     ],
     [{ runing: 1 }, /^Unknown option "limits\.runing"\. Did you mean "running"/],
   ] as const) {
-    assert.throws(() => roleLimits('limits', given), { code: 'INVALID_OPTION', message });
+    assert.throws(() => checkRoleLimits('limits', given), { code: 'INVALID_OPTION', message });
   }
-  assert.deepEqual(limitsOf({ running: 2, starts: { most: 5, per: '1m' } }), {
+  assert.deepEqual(toClaimLimits({ running: 2, starts: { most: 5, per: '1m' } }), {
     running: 2,
     starts: { most: 5, perMs: 60_000 },
   });

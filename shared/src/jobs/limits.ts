@@ -6,8 +6,8 @@
  * if the job is released before its handler begins.
  */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
-import { type Check, checkOptions, durationFrom, required, objectOf, whole } from '../core/options.ts';
+import { optionError } from '../core/errors.ts';
+import { type Check, checkOptions, durationFrom, required, objectOf, integer } from '../core/options.ts';
 import { type JobRecord, rankOf } from './decide.ts';
 import type { ClaimLimits, ClaimQuery } from './job-store.ts';
 
@@ -49,24 +49,32 @@ export type RoleLimits = Readonly<{
 }>;
 
 /** The longest period that a rate limit can have. */
-export const LONGEST_PERIOD_MS = 86_400_000;
+export const MAX_PERIOD_MS = 86_400_000;
 
-const MOST = 100_000;
-const rate = objectOf<Rate>({ most: required(whole(1, MOST)), per: required(durationFrom('1s', '24h')) });
+const MAX_LIMIT = 100_000;
+const rate = objectOf<Rate>({
+  most: required(integer(1, MAX_LIMIT)),
+  per: required(durationFrom('1s', '24h')),
+});
 
 /** Throws ConfigError `INVALID_OPTION`. */
-export const roleLimits: Check = (path, given) => {
+export const checkRoleLimits: Check = (path, value) => {
   checkOptions<RoleLimits>(
-    given,
-    { running: whole(1, MOST), runningPerKey: whole(1, MOST), starts: rate, startsPerKey: rate },
+    value,
+    {
+      running: integer(1, MAX_LIMIT),
+      runningPerKey: integer(1, MAX_LIMIT),
+      starts: rate,
+      startsPerKey: rate,
+    },
     path,
   );
-  if (Object.values(given as RoleLimits).some((limit) => limit !== undefined)) return;
-  throw refused(path, given, 'at least one of running, runningPerKey, starts and startsPerKey');
+  if (Object.values(value as RoleLimits).some((limit) => limit !== undefined)) return;
+  throw optionError(path, value, 'at least one of running, runningPerKey, starts and startsPerKey');
 };
 
 /** Converts validated limits to milliseconds. */
-export function limitsOf({ running, runningPerKey, starts, startsPerKey }: RoleLimits): ClaimLimits {
+export function toClaimLimits({ running, runningPerKey, starts, startsPerKey }: RoleLimits): ClaimLimits {
   const inMs = ({ most, per }: Rate) => ({ most, perMs: toMilliseconds(per) });
   return {
     ...(running !== undefined && { running }),
@@ -86,50 +94,72 @@ export type Usage = Readonly<{
  * Like `choose`, but within limits. Each limit key has its own levels, so a key at its limit does not hold up other
  * keys.
  */
-export function chooseWithin(
+export function chooseWithinLimits(
   records: Iterable<JobRecord>,
   { roles, limit, suspect, ageingMs }: ClaimQuery,
   usage: Usage,
 ): readonly JobRecord[] {
   const limits = new Map(roles.map((role) => [role.role, role.limits ?? {}]));
-  const rooms = new Map<string, number>();
-  const roomOf = (role: string, key?: string): number => {
+  const capacities = new Map<string, number>();
+  const capacityOf = (role: string, key?: string): number => {
     const name = JSON.stringify([role, key]);
-    const found = rooms.get(name) ?? room(limits.get(role) ?? {}, usage, role, key);
-    rooms.set(name, found);
-    return found;
+    const capacity = capacities.get(name) ?? remainingCapacity(limits.get(role) ?? {}, usage, role, key);
+    capacities.set(name, capacity);
+    return capacity;
   };
-  const hasRoom = ({ role, limitKey }: JobRecord): boolean =>
-    roomOf(role) > 0 && (limitKey === undefined || roomOf(role, limitKey) > 0);
+  const hasCapacity = ({ role, limitKey }: JobRecord): boolean =>
+    capacityOf(role) > 0 && (limitKey === undefined || capacityOf(role, limitKey) > 0);
 
-  const ready = [...records].filter((one) => one.state === 'ready' && limits.has(one.role) && hasRoom(one));
-  const rank = (one: JobRecord | undefined): number => (one === undefined ? Infinity : rankOf(one, ageingMs));
+  const ready = [...records].filter(
+    (record) => record.state === 'ready' && limits.has(record.role) && hasCapacity(record),
+  );
+  const rank = (record: JobRecord | undefined): number =>
+    record === undefined ? Infinity : rankOf(record, ageingMs);
   const levels = Map.groupBy(
     ready.filter(({ crashes }) => crashes === 0),
     ({ role, priority, limitKey }) => JSON.stringify([role, priority, limitKey]),
   );
-  const others = [...levels.values()]
-    .map((level) => level.toSorted((one, other) => one.runAtMs - other.runAtMs || one.id - other.id))
-    .toSorted(([one], [other]) => rank(one) - rank(other))
+  const regularJobs = [...levels.values()]
+    .map((level) =>
+      level.toSorted(
+        (record, otherRecord) => record.runAtMs - otherRecord.runAtMs || record.id - otherRecord.id,
+      ),
+    )
+    .toSorted(([record], [otherRecord]) => rank(record) - rank(otherRecord))
     .flat();
   const suspects = ready.filter(({ crashes }) => crashes > 0);
-  const [first] = suspect ? suspects.toSorted((one, other) => rank(one) - rank(other)) : [];
-  const isDue = rank(first) <= rank(others[0]);
-  const offered = first === undefined ? others : isDue ? [first, ...others] : [...others, first];
+  const [firstSuspect] = suspect
+    ? suspects.toSorted((record, otherRecord) => rank(record) - rank(otherRecord))
+    : [];
+  const isSuspectFirst = rank(firstSuspect) <= rank(regularJobs[0]);
+  const candidates =
+    firstSuspect === undefined
+      ? regularJobs
+      : isSuspectFirst
+        ? [firstSuspect, ...regularJobs]
+        : [...regularJobs, firstSuspect];
 
-  const taken: JobRecord[] = [];
-  for (const one of offered) {
-    if (taken.length >= limit || !hasRoom(one)) continue;
-    taken.push(one);
-    rooms.set(JSON.stringify([one.role, undefined]), roomOf(one.role) - 1);
-    if (one.limitKey === undefined) continue;
-    rooms.set(JSON.stringify([one.role, one.limitKey]), roomOf(one.role, one.limitKey) - 1);
+  const chosen: JobRecord[] = [];
+  for (const record of candidates) {
+    if (chosen.length >= limit || !hasCapacity(record)) continue;
+    chosen.push(record);
+    capacities.set(JSON.stringify([record.role, undefined]), capacityOf(record.role) - 1);
+    if (record.limitKey === undefined) continue;
+    capacities.set(
+      JSON.stringify([record.role, record.limitKey]),
+      capacityOf(record.role, record.limitKey) - 1,
+    );
   }
-  return taken;
+  return chosen;
 }
 
 /** How many more jobs of a role, or of one of its keys, may be claimed. */
-export function room(limits: ClaimLimits, usage: Usage, role: string, key: string | undefined): number {
+export function remainingCapacity(
+  limits: ClaimLimits,
+  usage: Usage,
+  role: string,
+  key: string | undefined,
+): number {
   const isRole = key === undefined;
   const running = isRole ? limits.running : limits.runningPerKey;
   const starts = isRole ? limits.starts : limits.startsPerKey;

@@ -7,7 +7,7 @@
 import { sleep } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
-import { isStall, judge, thresholdsOf } from './health.ts';
+import { isStall, evaluateHealth, thresholdsOf } from './health.ts';
 import type { JobStore } from './job-store.ts';
 import { measureRescued, measureVitals } from './measures.ts';
 import type { OutageTracker } from './outage.ts';
@@ -30,39 +30,39 @@ export type MaintenancePorts = Readonly<{
   runningKinds(): readonly string[];
 }>;
 
-const TIDY_EVERY_MS = 60_000;
-const BATCH = 500;
+const CLEANUP_INTERVAL_MS = 60_000;
+const RESCUE_BATCH_SIZE = 500;
 /** A store limits the records that one call deletes, so a call that deletes this many may have left more. */
 const LARGE_CLEANUP = 1_000;
 
 /** Resolves after `stop` is aborted and the open passes have ended. Never rejects. */
-export async function maintenance<Tx>(
+export async function runMaintenance<Tx>(
   store: JobStore<Tx>,
   settings: WorkerSettings<Tx>,
   ports: MaintenancePorts,
 ): Promise<void> {
   const { clock, log, random, pollMs } = settings;
   const { stop, outages } = ports;
-  const bounded = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_LIMIT_MS): Promise<Value> =>
+  const withTimeout = <Value>(call: () => Promise<Value>, limitMs = MIN_CALL_LIMIT_MS): Promise<Value> =>
     callStore(clock, limitMs, call);
   const recurring = recurringJobs(
     RECURRENCE_RULES,
     {
-      recurrences: (ids) => bounded(() => store.recurrences(ids)),
-      recur: (span) => bounded(() => store.recur(span)),
+      recurrences: (ids) => withTimeout(() => store.recurrences(ids)),
+      recur: (span) => withTimeout(() => store.recur(span)),
     },
     settings.recurring,
     { clock, log },
   );
-  let tidyAtMs = clock.monotonic() + TIDY_EVERY_MS * random();
-  let watchAtMs = clock.monotonic() + STALLED_AFTER_MS;
+  let nextCleanupMs = clock.monotonic() + CLEANUP_INTERVAL_MS * random();
+  let nextStallCheckMs = clock.monotonic() + STALLED_AFTER_MS;
 
   const rescueBatch = async (): Promise<boolean> => {
     const sentMs = clock.monotonic();
     let reported = 0;
     try {
-      const changed = await bounded(() =>
-        store.rescue(BATCH, {
+      const changed = await withTimeout(() =>
+        store.rescue(RESCUE_BATCH_SIZE, {
           judgeLeases: outages.mayJudgeLeases(),
           onDead(job) {
             reported += 1;
@@ -86,20 +86,23 @@ export async function maintenance<Tx>(
     while (!stop.aborted && !ports.mustSettleFirst()) if (!(await rescueBatch())) return;
   };
 
-  const tidy = async (): Promise<void> => {
-    if (clock.monotonic() < tidyAtMs) return;
-    tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
-    const { keys, logged } = await bounded(() => store.tidy(), TIDY_EVERY_MS);
-    if (keys + logged >= LARGE_CLEANUP) tidyAtMs = clock.monotonic();
-    await bounded(() => measureVitals(store));
+  const deleteExpired = async (): Promise<void> => {
+    if (clock.monotonic() < nextCleanupMs) return;
+    nextCleanupMs = clock.monotonic() + CLEANUP_INTERVAL_MS;
+    const { keys, logged } = await withTimeout(() => store.tidy(), CLEANUP_INTERVAL_MS);
+    if (keys + logged >= LARGE_CLEANUP) nextCleanupMs = clock.monotonic();
+    await withTimeout(() => measureVitals(store));
   };
 
   /** Covers every role that the account can see, so it also reports a role that has no worker. */
   const reportStalls = async (): Promise<void> => {
-    if (clock.monotonic() < watchAtMs) return;
-    watchAtMs = clock.monotonic() + STALLED_AFTER_MS;
+    if (clock.monotonic() < nextStallCheckMs) return;
+    nextStallCheckMs = clock.monotonic() + STALLED_AFTER_MS;
     const thresholds = thresholdsOf({});
-    const { problems } = judge(await bounded(() => store.vitals(thresholds.backlogForMs)), thresholds);
+    const { problems } = evaluateHealth(
+      await withTimeout(() => store.vitals(thresholds.backlogForMs)),
+      thresholds,
+    );
     for (const { code, text } of problems.filter(isStall)) reportStall(log, 'job', text, { code });
   };
 
@@ -111,16 +114,16 @@ export async function maintenance<Tx>(
   };
 
   /** The tasks run independently, so that a hung call delays only its own task. */
-  const open = new Map<() => Promise<void>, Promise<void>>();
-  const startUnlessOpen = (task: () => Promise<void>): void => {
-    if (open.has(task)) return;
+  const runningPasses = new Map<() => Promise<void>, Promise<void>>();
+  const startUnlessRunning = (task: () => Promise<void>): void => {
+    if (runningPasses.has(task)) return;
     const pass = task().catch((error: unknown) => {
       const fields = { event: 'job_rescue_failed', code: codeOf(error), error: textOf(error) };
       log.warn('A job maintenance pass failed and will be retried.', fields);
     });
-    open.set(
+    runningPasses.set(
       task,
-      pass.finally(() => open.delete(task)),
+      pass.finally(() => runningPasses.delete(task)),
     );
   };
 
@@ -137,7 +140,7 @@ export async function maintenance<Tx>(
         kinds: [...new Set(ports.runningKinds())].join(' '),
       });
     }
-    for (const task of [rescue, tidy, reportStalls, createRecurring]) startUnlessOpen(task);
+    for (const task of [rescue, deleteExpired, reportStalls, createRecurring]) startUnlessRunning(task);
   }
-  await Promise.all(open.values());
+  await Promise.all(runningPasses.values());
 }

@@ -9,7 +9,7 @@ import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Log } from '../core/log.ts';
 import { ATTR, count, gauge, isMeasured, record } from '../telemetry/instruments.ts';
 import { inSpan, isTracing, setFailure, type SpanParts } from '../telemetry/spans.ts';
-import { contextOf, logOf } from '../telemetry/stages.ts';
+import { contextOf, withTraceFields } from '../telemetry/stages.ts';
 import { remoteContext } from '../telemetry/trace-context.ts';
 import type { Vitals } from './health.ts';
 import type { ClaimedJob, Enqueued, NewJob } from './job.ts';
@@ -28,24 +28,25 @@ export function traceRun<End>(
   work: (log: Log) => Promise<End>,
   failureOf: (end: End) => string | undefined,
 ): Promise<End> {
-  const remote = traceparent === null ? undefined : remoteContext({ [ATTRIBUTE.traceparent]: traceparent });
-  if (remote === undefined && !isTracing()) return work(log);
+  const parentContext =
+    traceparent === null ? undefined : remoteContext({ [ATTRIBUTE.traceparent]: traceparent });
+  if (parentContext === undefined && !isTracing()) return work(log);
   const parts = (): SpanParts => ({
     name: `job ${role} ${kind}`,
     kind: SpanKind.CONSUMER,
     attributes: { [ATTR.role]: role, 'pubsub_guarantees.job': id, 'pubsub_guarantees.attempt': attempt },
   });
-  return inSpan(parts, remote, async (span) => {
-    const end = await work(logOf(contextOf(span), log));
+  return inSpan(parts, parentContext, async (span) => {
+    const end = await work(withTraceFields(contextOf(span), log));
     const code = failureOf(end);
     if (code !== undefined) setFailure(span, code);
     return end;
   });
 }
 
-export function measureEnqueued(jobs: readonly NewJob[], answers: readonly Enqueued[]): void {
+export function measureEnqueued(jobs: readonly NewJob[], results: readonly Enqueued[]): void {
   if (!isMeasured()) return;
-  for (const [index, { kind }] of answers.entries()) {
+  for (const [index, { kind }] of results.entries()) {
     count('jobsEnqueued', { [ATTR.role]: jobs[index]?.role ?? '', [ATTR.answer]: kind });
   }
 }
@@ -64,8 +65,8 @@ export const measureRun = (role: string, milliseconds: number): void =>
   record('jobRun', milliseconds, { [ATTR.role]: role });
 
 export function measureRescued({ rescued, dead, cancelled }: Rescued): void {
-  for (const [answer, many] of Object.entries({ ready: rescued, dead, cancelled })) {
-    if (many > 0) count('jobsRescued', { [ATTR.answer]: answer }, many);
+  for (const [answer, jobCount] of Object.entries({ ready: rescued, dead, cancelled })) {
+    if (jobCount > 0) count('jobsRescued', { [ATTR.answer]: answer }, jobCount);
   }
 }
 
@@ -75,10 +76,10 @@ const WINDOW_MS = 3_600_000;
 /** Skips the store query if no metrics SDK is installed. */
 export async function measureVitals<Tx>(store: Pick<JobStore<Tx>, 'vitals'>): Promise<void> {
   if (!isMeasured()) return;
-  measured(await store.vitals(WINDOW_MS));
+  recordVitals(await store.vitals(WINDOW_MS));
 }
 
-function measured({ backlog, meanBacklog, coveredMs, pickUpP95Ms, dead }: Vitals): void {
+function recordVitals({ backlog, meanBacklog, coveredMs, pickUpP95Ms, dead }: Vitals): void {
   gauge('jobBacklog', backlog, {});
   gauge('deadJobs', dead, {});
   // As in `health`, the mean is ignored until the samples cover half of the period.

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { TransientError } from '../core/errors.ts';
 import { retry } from '../core/outcome.ts';
 import { checkJobs, type Job } from './job.ts';
-import { endOf, type JobOutcome } from './outcome.ts';
+import { outcomeToEnding, type JobOutcome } from './outcome.ts';
 
 const end = (outcome: JobOutcome) =>
-  endOf(outcome, { attempt: 1 } as Job, { minMs: 1_000, maxMs: 9_000 }, 0.5);
+  outcomeToEnding(outcome, { attempt: 1 } as Job, { minMs: 1_000, maxMs: 9_000 }, 0.5);
 const asking = (retryAfterMs: number) => new TransientError('RATE', 'later', { retryAfterMs });
 
 test("an invalid retry delay falls back to the role's backoff", () => {

@@ -54,14 +54,14 @@ export type JobHandler<Tx = unknown> = (job: Job, context: JobContext<Tx>) => Pr
  * return complete({ enqueue: [{ role: 'export', kind: 'pdf', payload: { scene: 42 } }] });
  */
 export function complete(
-  what: Readonly<{ publish?: readonly OutgoingMessage[]; enqueue?: readonly NewJob[] }>,
+  effects: Readonly<{ publish?: readonly OutgoingMessage[]; enqueue?: readonly NewJob[] }>,
 ): JobOutcome {
   const list = listOf(isObject);
-  checkOptions<typeof what>(what, { publish: list, enqueue: list });
-  return { kind: 'ack', reason: 'handled', ...what };
+  checkOptions<typeof effects>(effects, { publish: list, enqueue: list });
+  return { kind: 'ack', reason: 'handled', ...effects };
 }
 
-export type Ended = Readonly<
+export type RunConclusion = Readonly<
   { kind: 'complete'; completion: Completion } | { kind: 'ending'; ending: Ending }
 >;
 
@@ -72,13 +72,13 @@ export const retryDelayMs = (job: FailedJob, backoff: Backoff, random: number): 
   backoffMs(job.attempt + (job.uncountedFailures ?? 0), backoff, random);
 
 /** Converts a handler's outcome into the run's ending. `random` is from 0 to 1. */
-export function endOf(
+export function outcomeToEnding(
   outcome: JobOutcome,
   job: FailedJob,
   backoff: Backoff,
   random: number,
   countRemoteFailures = false,
-): Ended {
+): RunConclusion {
   switch (outcome.kind) {
     case 'ack': {
       const [publish, enqueue] = [outcome.publish ?? [], (outcome as CompleteOutcome).enqueue ?? []];
@@ -90,22 +90,24 @@ export function endOf(
     case 'retry': {
       const { error, after } = outcome;
       const counts = countsAsAttempt(error, countRemoteFailures);
-      const delayMs = askedMs(error, after) ?? retryDelayMs(job, backoff, random);
+      const delayMs = requestedDelayMs(error, after) ?? retryDelayMs(job, backoff, random);
       return { kind: 'ending', ending: { kind: 'failed', error: jobError(error), delayMs, counts } };
     }
   }
 }
 
 /** Ten years, which every store can add to the current time. */
-const LONGEST_PAUSE_MS = 3_650 * 86_400_000;
+const MAX_RETRY_DELAY_MS = 3_650 * 86_400_000;
 
 /**
  * Returns the delay that the handler asked for. If it is missing or invalid (`1.5s`, NaN), the role's backoff applies.
  */
-function askedMs(error: unknown, after: Duration | undefined): number | undefined {
-  const ofError = error instanceof TransientError ? error.retryAfterMs : undefined;
-  const asked = after === undefined ? ofError : parseDuration(after);
-  return asked !== undefined && asked >= 0 && asked <= LONGEST_PAUSE_MS ? Math.ceil(asked) : undefined;
+function requestedDelayMs(error: unknown, after: Duration | undefined): number | undefined {
+  const errorDelayMs = error instanceof TransientError ? error.retryAfterMs : undefined;
+  const requested = after === undefined ? errorDelayMs : parseDuration(after);
+  return requested !== undefined && requested >= 0 && requested <= MAX_RETRY_DELAY_MS
+    ? Math.ceil(requested)
+    : undefined;
 }
 
 /** Runs a handler and converts a thrown error or an invalid return value into an outcome. */
@@ -120,20 +122,25 @@ export async function outcomeOfRun(run: () => Promise<unknown>): Promise<JobOutc
   }
 }
 
-const TEXT_CHARACTERS = 2_000;
-const CODE_CHARACTERS = 100;
+const MAX_TEXT_LENGTH = 2_000;
+const MAX_CODE_LENGTH = 100;
 
 /** Databases reject NUL and half a surrogate pair, which the cut can also produce. */
 const toStorable = (text: string, characters: number): string =>
   text.replaceAll('\0', '').slice(0, characters).toWellFormed();
 
 export const jobError = (error: unknown): JobError => ({
-  code: toStorable(codeOf(error), CODE_CHARACTERS),
-  text: toStorable(textOf(error), TEXT_CHARACTERS),
+  code: toStorable(codeOf(error), MAX_CODE_LENGTH),
+  text: toStorable(textOf(error), MAX_TEXT_LENGTH),
 });
 
 /** Converts a rejected completion into an ending. A PermanentError makes the job dead. */
-export const endOfRefusal = (error: unknown, job: FailedJob, backoff: Backoff, random: number): Ending => {
+export const rejectionToEnding = (
+  error: unknown,
+  job: FailedJob,
+  backoff: Backoff,
+  random: number,
+): Ending => {
   if (error instanceof PermanentError) return { kind: 'dead', error: jobError(error) };
   const delayMs = retryDelayMs(job, backoff, random);
   return { kind: 'failed', error: jobError(error), delayMs, counts: countsAsAttempt(error) };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkRecurrences, dueOf, keyOf, type Recurrence } from './recurrence.ts';
+import { checkRecurrences, selectDueTimes, keyOf, type Recurrence } from './recurrence.ts';
 
 const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2030, 0, 1);
@@ -13,7 +13,7 @@ const checked = (change: Partial<Recurrence> = {}) => {
 };
 /** Returns the hours for which jobs are created at `nowMs`, if the recurrence's progress is at `START_MS`. */
 const made = (change: Partial<Recurrence>, nowMs: number): readonly number[] | undefined =>
-  dueOf(checked(change), START_MS, nowMs)?.dueTimes.map((at) => (at - START_MS) / HOUR_MS);
+  selectDueTimes(checked(change), START_MS, nowMs)?.dueTimes.map((at) => (at - START_MS) / HOUR_MS);
 
 test('every missed policy creates a job for a due time that is on schedule, and none before it', () => {
   for (const missed of ['skip', 'one', 'all'] as const) {
@@ -39,7 +39,7 @@ test('if the newest due time is on schedule, only the policy "all" also runs the
 
 test('every due time of the last minute counts as on schedule for a cron expression with seconds', () => {
   for (const missed of ['skip', 'one'] as const) {
-    const due = dueOf(checked({ missed, cron: '*/20 * * * * *' }), START_MS, START_MS + 59_999);
+    const due = selectDueTimes(checked({ missed, cron: '*/20 * * * * *' }), START_MS, START_MS + 59_999);
     assert.deepEqual(
       due?.dueTimes.map((at) => at - START_MS),
       [20_000, 40_000],
@@ -48,7 +48,7 @@ test('every due time of the last minute counts as on schedule for a cron express
 });
 
 test('dueOf advances the progress to the newest due time even if it creates no job', () => {
-  assert.deepEqual(dueOf(checked({ missed: 'skip' }), START_MS, hour(5) + 90_000), {
+  assert.deepEqual(selectDueTimes(checked({ missed: 'skip' }), START_MS, hour(5) + 90_000), {
     toMs: hour(5),
     dueTimes: [],
   });

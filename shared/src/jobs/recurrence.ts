@@ -4,8 +4,8 @@
  * Each job's key contains the recurrence and the due time (`keyOf`). A recurrence starts when a worker first declares
  * it, so earlier times do not count as missed. Changing the expression or time zone starts a new recurrence.
  */
-import { refused, refusedAs, textOf } from '../core/errors.ts';
-import { callable, type Check, checkOptions, oneOf, required, text, whole } from '../core/options.ts';
+import { optionError, describedOptionError, textOf } from '../core/errors.ts';
+import { callable, type Check, checkOptions, oneOf, required, text, integer } from '../core/options.ts';
 import { cronTimes, type DueTimes } from './croner.ts';
 import { checkJobs, checkName, JOB_LIMITS, type Json, type NewJob, type Priority } from './job.ts';
 import type { RecurrenceId } from './job-store.ts';
@@ -68,16 +68,16 @@ export type CheckedRecurrence = Readonly<{
 }>;
 
 /** The recurrence's new progress, and the due times that get a job, oldest first. */
-export type Due = Readonly<{ toMs: number; dueTimes: readonly number[] }>;
+export type DueJobs = Readonly<{ toMs: number; dueTimes: readonly number[] }>;
 
 /** A due time counts as missed after this long. The margin allows for polling and worker restarts. */
 export const ON_TIME_MS = 60_000;
 /** Matches the key retention, because only keys prevent a due time from running twice. */
-const OLDEST_MS = 7 * 86_400_000;
+const MAX_DUE_AGE_MS = 7 * 86_400_000;
 
 /** The recurrence rules. Mutation tests replace one at a time to show that it is needed. */
-export type RecurrenceRules = Readonly<{ dueOf: typeof dueOf; keyOf: typeof keyOf }>;
-export const RECURRENCE_RULES: RecurrenceRules = { dueOf, keyOf };
+export type RecurrenceRules = Readonly<{ dueOf: typeof selectDueTimes; keyOf: typeof keyOf }>;
+export const RECURRENCE_RULES: RecurrenceRules = { dueOf: selectDueTimes, keyOf };
 
 /** Returns the job key for a due time. */
 export function keyOf({ role, name }: RecurrenceId, ms: number): string {
@@ -85,69 +85,75 @@ export function keyOf({ role, name }: RecurrenceId, ms: number): string {
 }
 
 /** A decision may be stored only if the stored progress is still the value that it was based on. */
-export const mayDecide = (madeMs: number | undefined, fromMs: number): boolean => madeMs === fromMs;
+export const isProgressUnchanged = (progressMs: number | undefined, fromMs: number): boolean =>
+  progressMs === fromMs;
 
-/** Returns undefined if no due time has passed since `madeMs`. */
-export function dueOf(
+/** Returns undefined if no due time has passed since `progressMs`. */
+export function selectDueTimes(
   { dueTimes, missed, missedLimit }: Pick<CheckedRecurrence, 'dueTimes' | 'missed' | 'missedLimit'>,
-  madeMs: number,
+  progressMs: number,
   nowMs: number,
-): Due | undefined {
+): DueJobs | undefined {
   const toMs = dueTimes.before(nowMs + 1);
-  if (toMs === undefined || toMs <= madeMs) return undefined;
-  const due: number[] = [];
-  let late = 0;
-  const oldestMs = Math.max(madeMs, nowMs - OLDEST_MS);
-  for (let at: number | undefined = toMs; at !== undefined && at > oldestMs; at = dueTimes.before(at)) {
-    const isLate = at <= nowMs - ON_TIME_MS;
-    if (isLate && late >= lateOnes(missed, missedLimit, due.length - late)) break;
-    if (isLate) late += 1;
-    due.push(at);
+  if (toMs === undefined || toMs <= progressMs) return undefined;
+  const selectedTimes: number[] = [];
+  let missedCount = 0;
+  const oldestMs = Math.max(progressMs, nowMs - MAX_DUE_AGE_MS);
+  for (
+    let dueMs: number | undefined = toMs;
+    dueMs !== undefined && dueMs > oldestMs;
+    dueMs = dueTimes.before(dueMs)
+  ) {
+    const isLate = dueMs <= nowMs - ON_TIME_MS;
+    if (isLate && missedCount >= allowedMissedCount(missed, missedLimit, selectedTimes.length - missedCount))
+      break;
+    if (isLate) missedCount += 1;
+    selectedTimes.push(dueMs);
   }
-  return { toMs, dueTimes: due.toReversed() };
+  return { toMs, dueTimes: selectedTimes.toReversed() };
 }
 
 /** Returns how many missed due times get a job. */
-function lateOnes(missed: CheckedRecurrence['missed'], limit: number, onTime: number): number {
+function allowedMissedCount(missed: CheckedRecurrence['missed'], limit: number, onTimeCount: number): number {
   switch (missed) {
     case 'skip':
       return 0;
     case 'one':
-      return onTime === 0 ? 1 : 0;
+      return onTimeCount === 0 ? 1 : 0;
     case 'all':
       return limit;
   }
 }
 
 /** Throws ConfigError `INVALID_OPTION`. */
-export function checkRecurrences(path: string, given: unknown): readonly CheckedRecurrence[] {
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw refused(path, given, 'an object that maps names to recurring jobs');
+export function checkRecurrences(path: string, input: unknown): readonly CheckedRecurrence[] {
+  if (typeof input !== 'object' || input === null || Array.isArray(input)) {
+    throw optionError(path, input, 'an object that maps names to recurring jobs');
   }
-  return Object.entries(given).map(([name, recurrence]: [string, Recurrence]) => {
-    jobName('The name of a recurring job', name);
+  return Object.entries(input).map(([name, recurrence]: [string, Recurrence]) => {
+    checkJobName('The name of a recurring job', name);
     return checkRecurrence(`${path}.${name}`, name, recurrence);
   });
 }
 
-function checkRecurrence(path: string, name: string, given: Recurrence): CheckedRecurrence {
+function checkRecurrence(path: string, name: string, input: Recurrence): CheckedRecurrence {
   checkOptions<Recurrence>(
-    given,
+    input,
     {
       cron: required(text),
       timeZone: text,
       missed: oneOf('skip', 'one', 'all'),
-      missedLimit: whole(1, 1_000),
-      role: required(jobName),
-      kind: required(jobName),
-      payload: required(aPayload),
-      priority: whole(0, 9),
-      maxAttempts: whole(1, JOB_LIMITS.maxAttempts),
+      missedLimit: integer(1, 1_000),
+      role: required(checkJobName),
+      kind: required(checkJobName),
+      payload: required(checkPayloadIsSet),
+      priority: integer(0, 9),
+      maxAttempts: integer(1, JOB_LIMITS.maxAttempts),
     },
     path,
   );
-  const { cron, timeZone = 'UTC', missed = 'one', missedLimit = 100 } = given;
-  const { role, kind, payload, priority, maxAttempts } = given;
+  const { cron, timeZone = 'UTC', missed = 'one', missedLimit = 100 } = input;
+  const { role, kind, payload, priority, maxAttempts } = input;
   const id = { role, name, cron: `${cron} ${timeZone}` };
   const dueTimes = cronTimes(path, cron, timeZone);
   const jobAt = (ms: number): NewJob => ({
@@ -161,20 +167,20 @@ function checkRecurrence(path: string, name: string, given: Recurrence): Checked
     checkJobs([jobAt(dueTimes.after(Date.UTC(2030, 0)) ?? 0)]);
   } catch (error) {
     const accepted = `JSON of at most ${JOB_LIMITS.payloadBytes} bytes for each due time. Cause: ${textOf(error).replace(/\.$/, '')}`;
-    throw refusedAs(`${path}.payload`, 'invalid', accepted);
+    throw describedOptionError(`${path}.payload`, 'invalid', accepted);
   }
   return { id, dueTimes, missed, missedLimit, jobAt };
 }
 
-const aPayload: Check = (path, value) => {
+const checkPayloadIsSet: Check = (path, value) => {
   if (value === undefined) callable(path, value);
 };
 
-const jobName: Check = (path, value) => {
+const checkJobName: Check = (path, value) => {
   try {
     checkName(path, value);
   } catch {
     const characters = `1 to ${JOB_LIMITS.nameCharacters} letters, digits, underscores, hyphens or dots`;
-    throw refused(path, value, characters);
+    throw optionError(path, value, characters);
   }
 };

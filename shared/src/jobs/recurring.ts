@@ -7,7 +7,7 @@
  *
  * A worker's own clock only decides when it next asks the store.
  */
-import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
 import type { Clock } from '../core/clock.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
@@ -23,27 +23,27 @@ export type Recurring = Readonly<{
 type Ports = Readonly<{ clock: Clock; log: Log }>;
 
 /** The store's time is read at least this often. In between, the local clock estimates it. */
-const LOOK_EVERY_MS = 60_000;
+const MAX_CHECK_INTERVAL_MS = 60_000;
 /** The backoff is short enough that the next due time does not count as missed. */
-const PAUSES: Growth = { minMs: 1_000, maxMs: 10_000 };
+const RETRY_BACKOFF: BackoffRange = { minMs: 1_000, maxMs: 10_000 };
 
 export function recurringJobs<Tx>(
   rules: RecurrenceRules,
   store: Pick<JobStore<Tx>, 'recurrences' | 'recur'>,
-  list: readonly CheckedRecurrence[],
+  recurrences: readonly CheckedRecurrence[],
   { clock, log }: Ports,
 ): Recurring {
-  let lookAtMs = list.length === 0 ? Infinity : -Infinity;
+  let nextCheckMs = recurrences.length === 0 ? Infinity : -Infinity;
   let failures = 0;
 
   /** Returns whether any jobs were enqueued. Rejects with errors from the store or the `payload` function. */
-  const make = async (one: CheckedRecurrence, madeMs: number, nowMs: number): Promise<boolean> => {
-    const due = rules.dueOf(one, madeMs, nowMs);
+  const enqueueDue = async (entry: CheckedRecurrence, madeMs: number, nowMs: number): Promise<boolean> => {
+    const due = rules.dueOf(entry, madeMs, nowMs);
     if (due === undefined) return false;
     const errors: unknown[] = [];
     const jobs = due.dueTimes.flatMap((ms) => {
       try {
-        const job = { ...one.jobAt(ms), key: rules.keyOf(one.id, ms) };
+        const job = { ...entry.jobAt(ms), key: rules.keyOf(entry.id, ms) };
         checkJobs([job]);
         return [job];
       } catch (error) {
@@ -54,20 +54,20 @@ export function recurringJobs<Tx>(
     if (errors.length > 0) {
       // The progress does not advance, so the next check retries every due time. Keys keep these jobs from being
       // duplicated.
-      if (jobs.length > 0) await store.recur({ id: one.id, fromMs: madeMs, toMs: madeMs, jobs });
+      if (jobs.length > 0) await store.recur({ id: entry.id, fromMs: madeMs, toMs: madeMs, jobs });
       throw errors[0];
     }
-    const isMade = await store.recur({ id: one.id, fromMs: madeMs, toMs: due.toMs, jobs });
-    const oldestMs = one.dueTimes.after(madeMs) ?? nowMs;
-    if (isMade && oldestMs <= nowMs - ON_TIME_MS) {
+    const isCommitted = await store.recur({ id: entry.id, fromMs: madeMs, toMs: due.toMs, jobs });
+    const oldestMs = entry.dueTimes.after(madeMs) ?? nowMs;
+    if (isCommitted && oldestMs <= nowMs - ON_TIME_MS) {
       log.warn('A recurring job missed at least one scheduled time.', {
         event: 'job_recurrence_missed',
-        recurrence: one.id.name,
+        recurrence: entry.id.name,
         since: new Date(oldestMs).toISOString(),
         made: jobs.length,
       });
     }
-    return isMade && jobs.length > 0;
+    return isCommitted && jobs.length > 0;
   };
 
   const reportFailure = (recurrence: string, error: unknown): void =>
@@ -78,44 +78,50 @@ export function recurringJobs<Tx>(
       error: textOf(error),
     });
 
-  const look = async (roles: Set<string>): Promise<void> => {
+  const checkRecurrences = async (roles: Set<string>): Promise<void> => {
     const sentMs = clock.monotonic();
-    const ofAll = await store.recurrences(list.map(({ id }) => id)).catch((error: unknown) => {
-      // One forbidden role fails the combined query, so the worker then queries each recurrence separately.
-      if (codeOf(error) === 'STORE_DENIED') return undefined;
-      throw error;
-    });
-    let waitMs = LOOK_EVERY_MS;
+    const combinedProgress = await store
+      .recurrences(recurrences.map(({ id }) => id))
+      .catch((error: unknown) => {
+        // One forbidden role fails the combined query, so the worker then queries each recurrence separately.
+        if (codeOf(error) === 'STORE_DENIED') return undefined;
+        throw error;
+      });
+    let waitMs = MAX_CHECK_INTERVAL_MS;
     let isFailed = false;
-    for (const [index, one] of list.entries()) {
+    for (const [index, entry] of recurrences.entries()) {
       try {
-        const { nowMs, madeMs } = ofAll ?? (await store.recurrences([one.id]));
-        const made = madeMs[ofAll === undefined ? 0 : index];
+        const { nowMs, madeMs } = combinedProgress ?? (await store.recurrences([entry.id]));
+        const progressMs = madeMs[combinedProgress === undefined ? 0 : index];
         // A recurrence that another worker is writing for the first time has no due time yet.
-        waitMs = Math.min(waitMs, made === undefined ? 0 : (one.dueTimes.after(nowMs) ?? Infinity) - nowMs);
-        if (made !== undefined && (await make(one, made, nowMs))) roles.add(one.id.role);
+        waitMs = Math.min(
+          waitMs,
+          progressMs === undefined ? 0 : (entry.dueTimes.after(nowMs) ?? Infinity) - nowMs,
+        );
+        if (progressMs !== undefined && (await enqueueDue(entry, progressMs, nowMs)))
+          roles.add(entry.id.role);
       } catch (error) {
         // The remaining recurrences would only wait for the same unavailable store.
         if (codeOf(error) === 'STORE_UNAVAILABLE') throw error;
         isFailed = true;
-        reportFailure(one.id.name, error);
+        reportFailure(entry.id.name, error);
       }
     }
     failures = isFailed ? failures + 1 : 0;
-    const againMs = isFailed ? clock.monotonic() + pauseAfter(failures, PAUSES) : Infinity;
-    lookAtMs = Math.min(sentMs + waitMs, againMs);
+    const retryAtMs = isFailed ? clock.monotonic() + pauseAfter(failures, RETRY_BACKOFF) : Infinity;
+    nextCheckMs = Math.min(sentMs + waitMs, retryAtMs);
   };
 
   return {
     async pass() {
       const roles = new Set<string>();
-      if (clock.monotonic() < lookAtMs) return roles;
+      if (clock.monotonic() < nextCheckMs) return roles;
       try {
-        await look(roles);
+        await checkRecurrences(roles);
       } catch (error) {
         failures += 1;
-        lookAtMs = clock.monotonic() + pauseAfter(failures, PAUSES);
-        reportFailure(list.map(({ id }) => id.name).join(' '), error);
+        nextCheckMs = clock.monotonic() + pauseAfter(failures, RETRY_BACKOFF);
+        reportFailure(recurrences.map(({ id }) => id.name).join(' '), error);
       }
       return roles;
     },

@@ -31,12 +31,12 @@ export function reportSettled(
   log: Log,
   job: ClaimedJob,
   ending: Ending,
-  answer: Extract<Settled, { kind: 'settled' | 'already' }>,
+  result: Extract<Settled, { kind: 'settled' | 'already' }>,
 ): void {
-  const fields = { ...fieldsOf(job), state: answer.state };
-  measureEnd(job, answer.state, 'error' in ending ? ending.error.code : undefined);
+  const fields = { ...fieldsOf(job), state: result.state };
+  measureEnd(job, result.state, 'error' in ending ? ending.error.code : undefined);
   const error = 'error' in ending ? { code: ending.error.code, error: ending.error.text } : {};
-  if (answer.state === 'dead')
+  if (result.state === 'dead')
     log.error('A job is dead and will not be retried automatically.', {
       event: 'job_dead',
       ...fields,
@@ -58,7 +58,7 @@ export function reportCrashed(log: Log, job?: LoggedJob): void {
   });
 }
 
-export function reportRefused(log: Log, job: ClaimedJob, error: unknown): void {
+export function reportRejectedResult(log: Log, job: ClaimedJob, error: unknown): void {
   log.error("The store rejected a job's result.", {
     event: 'job_refused',
     job: job.id,
@@ -66,7 +66,7 @@ export function reportRefused(log: Log, job: ClaimedJob, error: unknown): void {
   });
 }
 
-export function reportUnanswered(log: Log, error: unknown): void {
+export function reportStoreFailure(log: Log, error: unknown): void {
   log.warn('A call to the job store failed.', {
     event: 'job_store_unavailable',
     code: codeOf(error),

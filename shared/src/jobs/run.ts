@@ -24,8 +24,8 @@ import type { ClaimedJob, Completion } from './job.ts';
 import type { Ending, HeldJob, JobStore, JobTransaction, Settled } from './job-store.ts';
 import { traceRun } from './measures.ts';
 import {
-  endOf,
-  endOfRefusal,
+  outcomeToEnding,
+  rejectionToEnding,
   jobError,
   type JobContext,
   type JobHandler,
@@ -69,9 +69,9 @@ export type Run = Readonly<{
   /** When the claim or the last confirmed renewal was sent, on the monotonic clock. */
   confirmedMs(): number;
   /** Records that the renewal sent at this moment was confirmed. */
-  renewed(sent: Moment): void;
+  renewed(leaseStart: Moment): void;
   /** Aborts the run because the lease was lost, the job was canceled or the worker is stopping. */
-  abort(reason: Abort): void;
+  abort(reason: AbortReason): void;
   /**
    * Whether the handler is still running, even after an abort. It is false after `runTimeout`, because some handlers
    * never return.
@@ -81,23 +81,25 @@ export type Run = Readonly<{
   ended: Promise<RunEnd>;
 }>;
 
-type Abort = 'LEASE_LOST' | 'CANCELLED' | 'STOPPING' | 'RUN_TOO_LONG';
+type AbortReason = 'LEASE_LOST' | 'CANCELLED' | 'STOPPING' | 'RUN_TOO_LONG';
 
 /** How long a handler may still return `ack` after a shutdown has aborted its signal. */
-const LAST_WORD_MS = 1_000;
-const COMMIT_PAUSE_MS = 500;
+const SHUTDOWN_ACK_GRACE_MS = 1_000;
+const COMMIT_BACKOFF_MS = 500;
 /** The job is settled after its rollback, so a hung rollback must not use up the time that a stopping worker has left. */
 const MAX_ROLLBACK_MS = 5_000;
 
-const TEXTS: Readonly<Record<Abort, string>> = {
+const ABORT_MESSAGES: Readonly<Record<AbortReason, string>> = {
   LEASE_LOST: 'The lease has expired, so another worker may run the job.',
   CANCELLED: 'The job was canceled.',
   STOPPING: 'The worker is stopping.',
   RUN_TOO_LONG: "The job ran longer than its role's runTimeout.",
 };
 
-const reasonFor = (abort: Abort): TransientError =>
-  abort === 'LEASE_LOST' ? leaseLost(TEXTS[abort]) : new TransientError(abort, TEXTS[abort]);
+const reasonFor = (abort: AbortReason): TransientError =>
+  abort === 'LEASE_LOST'
+    ? leaseLost(ABORT_MESSAGES[abort])
+    : new TransientError(abort, ABORT_MESSAGES[abort]);
 
 export function startRun<Tx>(
   ports: RunPorts<Tx>,
@@ -109,29 +111,29 @@ export function startRun<Tx>(
   const { leaseMs, backoff, handler } = settings;
   const jobLog = withFields(ports.log, { job: job.id, role: job.role, kind: job.kind, attempt: job.attempt });
   const held: HeldJob = { id: job.id, token: job.token };
-  let sent = claimSent;
+  let leaseStart = claimSent;
   let phase: 'running' | 'committing' | 'over' = 'running';
-  let hasAnswered = false;
-  let worksUntilMs = clock.monotonic() + settings.maxRunMs;
-  let opened: Promise<JobTransaction<Tx>> | undefined;
+  let hasHandlerReturned = false;
+  let workingUntilMs = clock.monotonic() + settings.maxRunMs;
+  let openTransaction: Promise<JobTransaction<Tx>> | undefined;
 
-  const isExpired = (): boolean => elapsedMs(clock, sent) >= leaseMs;
+  const isExpired = (): boolean => elapsedMs(clock, leaseStart) >= leaseMs;
   const guard = deadlineSignal(
     clock,
     undefined,
-    sent.monotonicMs + leaseMs,
+    leaseStart.monotonicMs + leaseMs,
     () => reasonFor('LEASE_LOST'),
     isExpired,
   );
   // An AbortSignal is the most expensive part of a run and most handlers never use it, so the guard creates it lazily.
   const aborted = Promise.withResolvers<'aborted'>();
-  const abort = (reason: Abort): void => {
+  const abort = (reason: AbortReason): void => {
     guard.abort(reasonFor(reason));
     aborted.resolve('aborted');
   };
   let cancelLease = (): void => {};
   const watchLease = (): void => {
-    cancelLease = clock.after(Math.max(1, sent.monotonicMs + leaseMs - clock.monotonic()), () => {
+    cancelLease = clock.after(Math.max(1, leaseStart.monotonicMs + leaseMs - clock.monotonic()), () => {
       // A renewal may have moved the end since.
       if (guard.isAborted()) aborted.resolve('aborted');
       else watchLease();
@@ -140,7 +142,7 @@ export function startRun<Tx>(
   watchLease();
   const cancelMaxRun = clock.after(settings.maxRunMs, () => abort('RUN_TOO_LONG'));
 
-  const begin = (): Promise<JobTransaction<Tx>> => beginInTime(ports, held, settings);
+  const begin = (): Promise<JobTransaction<Tx>> => beginWithTimeout(ports, held, settings);
 
   const contextWith = (log: Log): JobContext<Tx> => ({
     get signal() {
@@ -156,20 +158,20 @@ export function startRun<Tx>(
     async transaction() {
       guard.signal.throwIfAborted();
       // The run would neither commit nor roll back a transaction that begins now.
-      if (hasAnswered)
+      if (hasHandlerReturned)
         throw new PermanentError(
           'TRANSACTION_OVER',
           'transaction() was called after the job handler had returned. Await it inside the handler.',
         );
-      opened ??= begin();
-      return (await opened).tx;
+      openTransaction ??= begin();
+      return (await openTransaction).tx;
     },
   });
 
   const rollback = async (): Promise<void> => {
     try {
-      if (opened !== undefined)
-        await callStore(clock, MAX_ROLLBACK_MS, async () => (await opened)?.rollback());
+      if (openTransaction !== undefined)
+        await callStore(clock, MAX_ROLLBACK_MS, async () => (await openTransaction)?.rollback());
     } catch {
       // The transaction never began, or the store is not responding. Either way it is never committed.
     }
@@ -185,11 +187,11 @@ export function startRun<Tx>(
       }
       try {
         // Leases are not renewed during a commit. Giving up before the lease ends leaves time to settle the job.
-        const answer = await callStore(clock, callLimitMs(leaseMs - elapsedMs(clock, sent)), async () =>
-          (await (opened ?? begin())).commit(completion),
+        const answer = await callStore(clock, callLimitMs(leaseMs - elapsedMs(clock, leaseStart)), async () =>
+          (await (openTransaction ?? begin())).commit(completion),
         );
         if (answer.kind !== 'refused') return { kind: 'settled', answer, next: completion.enqueue };
-        return { kind: 'settle', ending: endOfRefusal(answer.error, job, backoff, random()) };
+        return { kind: 'settle', ending: rejectionToEnding(answer.error, job, backoff, random()) };
       } catch (error) {
         const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
         jobLog.warn("The store did not confirm a job's completion.", {
@@ -197,8 +199,8 @@ export function startRun<Tx>(
           code: codeOf(error),
           error: textOf(error),
         });
-        const hasTimeLeft = elapsedMs(clock, sent) + COMMIT_PAUSE_MS < (leaseMs * 2) / 3;
-        if (opened !== undefined || !isUnknown || !hasTimeLeft) {
+        const hasTimeLeft = elapsedMs(clock, leaseStart) + COMMIT_BACKOFF_MS < (leaseMs * 2) / 3;
+        if (openTransaction !== undefined || !isUnknown || !hasTimeLeft) {
           // If the commit was applied after all, the store responds to this settlement with `already`.
           await rollback();
           const delayMs = retryDelayMs(job, backoff, random());
@@ -208,25 +210,26 @@ export function startRun<Tx>(
             ending: { kind: 'failed', error: jobError(cause), delayMs, counts: false },
           };
         }
-        await sleep(clock, COMMIT_PAUSE_MS);
+        await sleep(clock, COMMIT_BACKOFF_MS);
       }
     }
   };
 
   const finish = async (outcome: JobOutcome): Promise<RunEnd> => {
-    hasAnswered = true;
-    const end = endOf(outcome, job, backoff, random(), settings.countRemoteFailures);
-    if (end.kind === 'complete') return commit(traced(end.completion));
-    if (end.ending.kind === 'done' && opened !== undefined) return commit({ publish: [], enqueue: [] });
+    hasHandlerReturned = true;
+    const end = outcomeToEnding(outcome, job, backoff, random(), settings.countRemoteFailures);
+    if (end.kind === 'complete') return commit(addTraceContext(end.completion));
+    if (end.ending.kind === 'done' && openTransaction !== undefined)
+      return commit({ publish: [], enqueue: [] });
     await rollback();
     return { kind: 'settle', ending: end.ending };
   };
 
-  const afterAbort = async (working: Promise<JobOutcome>): Promise<RunEnd> => {
-    const reason = codeOf(guard.signal.reason) as Abort;
+  const afterAbort = async (handlerResult: Promise<JobOutcome>): Promise<RunEnd> => {
+    const reason = codeOf(guard.signal.reason) as AbortReason;
     if (reason === 'STOPPING') {
-      const last = await Promise.race([working, sleep(clock, LAST_WORD_MS)]);
-      if (last?.kind === 'ack' && !isExpired()) return finish(last);
+      const lateOutcome = await Promise.race([handlerResult, sleep(clock, SHUTDOWN_ACK_GRACE_MS)]);
+      if (lateOutcome?.kind === 'ack' && !isExpired()) return finish(lateOutcome);
     }
     await rollback();
     switch (reason) {
@@ -238,23 +241,23 @@ export function startRun<Tx>(
         return { kind: 'settle', ending: { kind: 'released' } };
       case 'RUN_TOO_LONG': {
         const delayMs = retryDelayMs(job, backoff, random());
-        const error = { code: reason, text: TEXTS[reason] };
+        const error = { code: reason, text: ABORT_MESSAGES[reason] };
         return { kind: 'settle', ending: { kind: 'failed', error, delayMs, counts: true } };
       }
     }
   };
 
   const run = async (log: Log): Promise<RunEnd> => {
-    const working = outcomeOfRun(async () => {
-      if (handler === undefined) throw noHandler(job);
+    const handlerResult = outcomeOfRun(async () => {
+      if (handler === undefined) throw missingHandlerError(job);
       return handler(job, contextWith(log));
     });
-    void working.then(() => (worksUntilMs = -Infinity));
-    const first = await Promise.race([working, aborted.promise]);
+    void handlerResult.then(() => (workingUntilMs = -Infinity));
+    const raceResult = await Promise.race([handlerResult, aborted.promise]);
     // After a stall, the handler's result may arrive before the lease timer fires.
-    return first === 'aborted' || guard.isAborted() ? afterAbort(working) : finish(first);
+    return raceResult === 'aborted' || guard.isAborted() ? afterAbort(handlerResult) : finish(raceResult);
   };
-  const over = async (): Promise<RunEnd> => {
+  const runAndCleanUp = async (): Promise<RunEnd> => {
     try {
       return await traceRun(job, jobLog, run, failureOf);
     } finally {
@@ -269,31 +272,32 @@ export function startRun<Tx>(
     job,
     held,
     leaseMs,
-    renewAtMs: () => (phase === 'running' && !guard.isAborted() ? sent.monotonicMs + leaseMs / 3 : Infinity),
-    isWorking: () => clock.monotonic() < worksUntilMs,
-    confirmedMs: () => sent.monotonicMs,
+    renewAtMs: () =>
+      phase === 'running' && !guard.isAborted() ? leaseStart.monotonicMs + leaseMs / 3 : Infinity,
+    isWorking: () => clock.monotonic() < workingUntilMs,
+    confirmedMs: () => leaseStart.monotonicMs,
     renewed(moment) {
       // The response to an overdue renewal can arrive after that of a later one.
-      if (moment.monotonicMs < sent.monotonicMs) return;
-      sent = moment;
+      if (moment.monotonicMs < leaseStart.monotonicMs) return;
+      leaseStart = moment;
       guard.moveTo(moment.monotonicMs + leaseMs);
     },
     abort,
-    ended: over(),
+    ended: runAndCleanUp(),
   };
 }
 
 /** If the transaction begins after the time limit, it is rolled back, so that its connection is not leaked. */
-async function beginInTime<Tx>(
+async function beginWithTimeout<Tx>(
   { store, clock }: RunPorts<Tx>,
   held: HeldJob,
   { leaseMs, maxRunMs }: RunSettings<Tx>,
 ): Promise<JobTransaction<Tx>> {
-  const beginning = store.begin(held, { leaseMs, runTimeoutMs: maxRunMs });
+  const pendingBegin = store.begin(held, { leaseMs, runTimeoutMs: maxRunMs });
   try {
-    return await callStore(clock, callLimitMs(leaseMs), () => beginning);
+    return await callStore(clock, callLimitMs(leaseMs), () => pendingBegin);
   } catch (error) {
-    void beginning.then((late) => late.rollback()).catch(() => {});
+    void pendingBegin.then((lateTransaction) => lateTransaction.rollback()).catch(() => {});
     throw error;
   }
 }
@@ -302,7 +306,7 @@ async function beginInTime<Tx>(
 const TRACED_MESSAGE_BYTES = 1_000_000;
 
 /** Adds the run's trace context to the outgoing messages. */
-function traced(completion: Completion): Completion {
+function addTraceContext(completion: Completion): Completion {
   try {
     const publish = completion.publish.map((message) => withTraceContext(message, {}, TRACED_MESSAGE_BYTES));
     return { ...completion, publish };
@@ -318,7 +322,7 @@ function failureOf(end: RunEnd): string | undefined {
 }
 
 /** Another version of the worker may have the handler, so this error uses no attempt. */
-const noHandler = ({ role, kind }: ClaimedJob): ConfigError =>
+const missingHandlerError = ({ role, kind }: ClaimedJob): ConfigError =>
   new ConfigError(
     'HANDLER_MISSING',
     `Role ${role} has no handler for kind ${kind}. Add one to the role's "handle" option.`,

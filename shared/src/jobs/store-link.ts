@@ -8,7 +8,7 @@ import { pauseAfter } from '../async/backoff.ts';
 import { type Clock, elapsedMs, type Moment, momentOf } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
 import type { OutageTracker } from './outage.ts';
-import { reportUnanswered } from './report.ts';
+import { reportStoreFailure } from './report.ts';
 import { callLimitMs, callStore } from './store-calls.ts';
 
 type LinkState = Readonly<
@@ -54,7 +54,7 @@ export class StoreLink {
   #state: LinkState = { name: 'ready' };
   #openRequests = 0;
   #consecutiveFailures = 0;
-  #lastUnansweredMs = -Infinity;
+  #lastFailedRequestMs = -Infinity;
 
   constructor(ports: LinkPorts) {
     this.#ports = ports;
@@ -80,7 +80,7 @@ export class StoreLink {
 
   /** Whether the store failed a request that was sent at or after `sinceMs`, while this process was responsive. */
   hasFailedSince(sinceMs: number): boolean {
-    return this.#lastUnansweredMs >= sinceMs;
+    return this.#lastFailedRequestMs >= sinceMs;
   }
 
   resetBackoff(): void {
@@ -100,7 +100,7 @@ export class StoreLink {
     this.#state = waiting;
     this.#openRequests += 1;
     const cancelOverdue = clock.after(Math.min(shortestLeaseMs / 6, MAX_OVERDUE_MS), () => {
-      this.#recordUnanswered(sent);
+      this.#recordFailedRequest(sent);
       leaveWaiting({ name: 'ready' });
     });
     try {
@@ -110,9 +110,9 @@ export class StoreLink {
       request.onResponse(response, sent);
       leaveWaiting({ name: 'ready' });
     } catch (error) {
-      reportUnanswered(log, error);
+      reportStoreFailure(log, error);
       this.#consecutiveFailures += 1;
-      this.#recordUnanswered(sent);
+      this.#recordFailedRequest(sent);
       request.onFailure?.(sent);
       leaveWaiting({ name: 'backingOff', untilMs: clock.monotonic() + this.#backoffMs() });
     } finally {
@@ -121,17 +121,17 @@ export class StoreLink {
     }
   }
 
-  #recordUnanswered(sent: Moment): void {
+  #recordFailedRequest(sent: Moment): void {
     const { clock, outages, shortestLeaseMs } = this.#ports;
     outages.recordFailure(sent.monotonicMs);
     // The overdue timer fires well before this, unless the process was stalled. A stall may be the fault of a job.
     if (elapsedMs(clock, sent) < shortestLeaseMs / 3)
-      this.#lastUnansweredMs = Math.max(this.#lastUnansweredMs, sent.monotonicMs);
+      this.#lastFailedRequestMs = Math.max(this.#lastFailedRequestMs, sent.monotonicMs);
   }
 
   #backoffMs(): number {
     const maxMs = Math.min(MAX_BACKOFF_MS, this.#ports.shortestLeaseMs / 3);
-    const pauseMs = pauseAfter(this.#consecutiveFailures, { minMs: MIN_BACKOFF_MS, maxMs });
-    return addJitter(pauseMs, this.#ports.random());
+    const delayMs = pauseAfter(this.#consecutiveFailures, { minMs: MIN_BACKOFF_MS, maxMs });
+    return addJitter(delayMs, this.#ports.random());
   }
 }

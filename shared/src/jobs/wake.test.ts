@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { virtualClock } from '../testing/index.ts';
-import { coalesced } from './wake.ts';
+import { coalesceWakeUps } from './wake.ts';
 
 function recordedWakes() {
   const clock = virtualClock();
   const sent: [string, number][] = [];
-  const wake = coalesced(clock, 100, async (role) => void sent.push([role, clock.monotonic()]));
+  const wake = coalesceWakeUps(clock, 100, async (role) => void sent.push([role, clock.monotonic()]));
   return { clock, sent, wake };
 }
 
@@ -47,7 +47,7 @@ test('coalesced limits continuous wake-ups to one call per interval', async () =
 test('coalesced ignores a failed wake-up and still sends the next', async () => {
   const clock = virtualClock();
   let calls = 0;
-  const wake = coalesced(clock, 100, async () => {
+  const wake = coalesceWakeUps(clock, 100, async () => {
     calls += 1;
     throw new Error('away');
   });

@@ -5,9 +5,9 @@
 import { type Clock, sleep } from '../core/clock.ts';
 
 /** The returned function resolves once a wake-up that covers the call has succeeded or failed. It never rejects. */
-export function coalesced(
+export function coalesceWakeUps(
   clock: Clock,
-  pauseMs: number,
+  intervalMs: number,
   send: (role: string) => Promise<void>,
 ): (role: string) => Promise<void> {
   const roles = new Map<string, { sentAtMs: number; next: Promise<void> | undefined }>();
@@ -23,15 +23,15 @@ export function coalesced(
   return (role) => {
     const state = roles.get(role) ?? { sentAtMs: -Infinity, next: undefined };
     roles.set(role, state);
-    const waitMs = state.sentAtMs + pauseMs - clock.monotonic();
+    const waitMs = state.sentAtMs + intervalMs - clock.monotonic();
     if (state.next !== undefined) return state.next;
     if (waitMs <= 0) return sendNow(role, state);
-    const later = async (): Promise<void> => {
+    const sendLater = async (): Promise<void> => {
       await sleep(clock, waitMs);
       state.next = undefined;
       await sendNow(role, state);
     };
-    state.next = later();
+    state.next = sendLater();
     return state.next;
   };
 }

@@ -1,7 +1,7 @@
 /** Validates a worker's options, applies the defaults and converts durations to milliseconds. */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { consoleLog, type Log } from '../core/log.ts';
 import {
   callable,
@@ -13,15 +13,15 @@ import {
   log as aLog,
   required,
   objectOf,
-  whole,
+  integer,
   type RetryPauses,
   durationFrom,
   RETRY_SHAPE,
-  retryPauses,
+  resolveBackoff,
 } from '../core/options.ts';
 import { checkName } from './job.ts';
 import type { ClaimLimits } from './job-store.ts';
-import { limitsOf, type RoleLimits, roleLimits } from './limits.ts';
+import { toClaimLimits, type RoleLimits, checkRoleLimits } from './limits.ts';
 import type { JobHandler } from './outcome.ts';
 import { type CheckedRecurrence, checkRecurrences, type Recurrence } from './recurrence.ts';
 import type { RunSettings } from './run.ts';
@@ -100,10 +100,10 @@ export function workerSettings<Tx>(
 ): WorkerSettings<Tx> {
   isObject('roles', roles);
   checkOptions<WorkerOptions>(options, {
-    concurrency: whole(1, 1_000),
+    concurrency: integer(1, 1_000),
     closeTimeout: duration,
     poll: durationFrom('10ms'),
-    ageing: anAgeing,
+    ageing: checkAgeing,
     recurring: isObject,
     drainOnSigterm: flag,
     clock: aClock,
@@ -120,9 +120,9 @@ export function workerSettings<Tx>(
   } = options;
   const { clock = systemClock(), log = consoleLog(), random = Math.random } = options;
   const entries = Object.entries(roles);
-  if (entries.length === 0) throw refused('roles', roles, 'an object with at least one role');
+  if (entries.length === 0) throw optionError('roles', roles, 'an object with at least one role');
   return {
-    roles: new Map(entries.map(([role, given]) => [role, roleSettings(role, given)])),
+    roles: new Map(entries.map(([role, roleOptions]) => [role, roleSettings(role, roleOptions)])),
     concurrency,
     graceMs: toMilliseconds(closeTimeout, 'closeTimeout'),
     pollMs: toMilliseconds(poll, 'poll'),
@@ -135,37 +135,37 @@ export function workerSettings<Tx>(
   };
 }
 
-function anAgeing(path: string, value: unknown): void {
+function checkAgeing(path: string, value: unknown): void {
   if (value !== 'off') duration(path, value);
 }
 
-function roleSettings<Tx>(role: string, given: RoleOptions<Tx>) {
+function roleSettings<Tx>(role: string, roleOptions: RoleOptions<Tx>) {
   const path = `roles.${role}`;
   try {
     checkName(path, role);
   } catch {
-    throw refused('The role name', role, '1 to 100 letters, digits, underscores, hyphens or dots');
+    throw optionError('The role name', role, '1 to 100 letters, digits, underscores, hyphens or dots');
   }
   checkOptions<RoleOptions<Tx>>(
-    given,
+    roleOptions,
     {
       lease: durationFrom('1s'),
       runTimeout: required(durationFrom('1ms')),
       retry: objectOf(RETRY_SHAPE),
       countRemoteFailures: flag,
-      limits: roleLimits,
+      limits: checkRoleLimits,
       handle: required(isObject),
     },
     path,
   );
-  const { lease = '30s', runTimeout, retry, countRemoteFailures = false, limits, handle } = given;
+  const { lease = '30s', runTimeout, retry, countRemoteFailures = false, limits, handle } = roleOptions;
   for (const [kind, handler] of Object.entries(handle)) callable(`${path}.handle.${kind}`, handler);
   return {
     leaseMs: toMilliseconds(lease, `${path}.lease`),
     maxRunMs: toMilliseconds(runTimeout, `${path}.runTimeout`),
-    backoff: retryPauses(retry, '10s', '10m', path),
+    backoff: resolveBackoff(retry, '10s', '10m', path),
     countRemoteFailures,
-    limits: limits && limitsOf(limits),
+    limits: limits && toClaimLimits(limits),
     handle,
   };
 }

@@ -11,7 +11,7 @@ import { drainOnSigterm } from '../async/drain-on-sigterm.ts';
 import { untraced } from '../telemetry/spans.ts';
 import { JobExchange, type WorkerRules } from './exchange.ts';
 import type { JobStore } from './job-store.ts';
-import { maintenance } from './maintenance.ts';
+import { runMaintenance } from './maintenance.ts';
 import { OutageTracker } from './outage.ts';
 import { cancellableClock } from './store-calls.ts';
 import { StoreLink } from './store-link.ts';
@@ -40,16 +40,16 @@ export type Worker = Readonly<{
 export const WORKER_RULES: WorkerRules = {
   leaseFrom: (sent) => sent,
   mayStart: (leftMs, leaseMs) => leftMs >= leaseMs / 3,
-  asksForSuspect: (suspectsInHand) => suspectsInHand === 0,
+  asksForSuspect: (runningSuspects) => runningSuspects === 0,
   adopts: true,
 };
 
 /** After `closeTimeout`: the time for handlers to react to the abort, and for their jobs to be released. */
-const ABORT_MS = 7_000;
+const ABORT_GRACE_MS = 7_000;
 /** After `stop`: how long a worker without jobs keeps asking about a claim with an unknown outcome. */
-const LAST_ADOPTIONS_MS = 1_000;
+const FINAL_ADOPTION_MS = 1_000;
 /** How long a stopped worker waits for its last maintenance calls and its listener. */
-const BACKGROUND_MS = 5_000;
+const BACKGROUND_WAIT_MS = 5_000;
 /** The longest that the loop sleeps before it checks its deadlines again. */
 const MAX_SLEEP_MS = 1_000;
 
@@ -81,10 +81,14 @@ export function worker<Tx>(
     ['exchange', 'adopt', 'begin', 'rescue', 'recurrences', 'recur', 'tidy', 'vitals'],
     'a job store, for example postgresJobs(pool)',
   )('store', store);
-  return workerBy(WORKER_RULES, store, workerSettings(roles, options));
+  return workerWithRules(WORKER_RULES, store, workerSettings(roles, options));
 }
 
-export function workerBy<Tx>(rules: WorkerRules, store: JobStore<Tx>, settings: WorkerSettings<Tx>): Worker {
+export function workerWithRules<Tx>(
+  rules: WorkerRules,
+  store: JobStore<Tx>,
+  settings: WorkerSettings<Tx>,
+): Worker {
   const lifecycle = untraced(() => new WorkerLifecycle(rules, store, settings));
   return { owner: lifecycle.owner, running: () => lifecycle.countRuns(), stop: () => lifecycle.stop() };
 }
@@ -125,7 +129,7 @@ class WorkerLifecycle<Tx> {
     this.#link = link;
     this.#exchange = exchange;
 
-    const maintaining = maintenance(
+    const maintenanceTask = runMaintenance(
       store,
       { ...settings, clock },
       {
@@ -137,11 +141,11 @@ class WorkerLifecycle<Tx> {
         runningKinds: () => [...exchange.runs].map(({ job }) => job.kind),
       },
     );
-    const listening = store.listen?.((role) => {
+    const listenerTask = store.listen?.((role) => {
       if (role === undefined || roles.has(role)) exchange.requestClaim();
     }, stop);
     store.reserve?.(stop);
-    this.#finished = this.#run(Promise.allSettled([maintaining, listening]));
+    this.#finished = this.#run(Promise.allSettled([maintenanceTask, listenerTask]));
   }
 
   countRuns(): number {
@@ -161,7 +165,7 @@ class WorkerLifecycle<Tx> {
 
   readonly #abortRuns = (): void => {
     if (this.#state.name !== 'draining') return;
-    const untilMs = this.#settings.clock.monotonic() + ABORT_MS;
+    const untilMs = this.#settings.clock.monotonic() + ABORT_GRACE_MS;
     this.#state = { name: 'aborting', stopAskedMs: this.#state.stopAskedMs, untilMs };
     for (const run of this.#exchange.runs) run.abort('STOPPING');
     this.#endSleep();
@@ -180,11 +184,11 @@ class WorkerLifecycle<Tx> {
       );
     }
     const leftMs =
-      this.#stateEndsAtMs() - clock.monotonic() + (this.#state.name === 'draining' ? ABORT_MS : 0);
+      this.#stateEndsAtMs() - clock.monotonic() + (this.#state.name === 'draining' ? ABORT_GRACE_MS : 0);
     this.#state = { name: 'stopped' };
     this.#stopped.abort();
     removeSigtermHandler?.();
-    await Promise.race([background, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_MS))]);
+    await Promise.race([background, sleep(this.#callClock, Math.min(leftMs, BACKGROUND_WAIT_MS))]);
     this.#callClock.cancelAll();
   }
 
@@ -203,7 +207,7 @@ class WorkerLifecycle<Tx> {
     if (state.name === 'aborting' && nowMs >= state.untilMs) return true;
     if (this.#exchange.holdsJobs() || this.#link.isWaiting()) return false;
     const mayHaveClaimed = this.#exchange.hasUnknownClaims() || this.#link.hasOpenRequests();
-    return !mayHaveClaimed || nowMs >= state.stopAskedMs + LAST_ADOPTIONS_MS;
+    return !mayHaveClaimed || nowMs >= state.stopAskedMs + FINAL_ADOPTION_MS;
   }
 
   #sleepUntil(untilMs: number): Promise<void> {

@@ -20,13 +20,13 @@ export function republish(
 ): ReturnType<typeof current.republish> {
   isObject('ports', ports);
   const { publisher, queue, deadLetters, clock, log, payloads, ledger } = ports;
-  const moved = {
+  const movedOptions = {
     ...(clock && { clock }),
     ...(log && { log }),
     ...(payloads && { payloads }),
     ...(ledger && { ledger }),
   };
-  return current.republish({ publisher, queue, deadLetters }, { ...moved, ...options });
+  return current.republish({ publisher, queue, deadLetters }, { ...movedOptions, ...options });
 }
 
 /** @deprecated Import it from `pubsub-guarantees/schedules`, where the second argument is `{ times }`. */

@@ -35,11 +35,11 @@ export type FirestoreInboxOptions = Omit<current.FirestoreInboxOptions, 'outbox'
 export const firestoreInbox: typeof current.firestoreInbox &
   ((firestore: Firestore, options?: FirestoreInboxOptions) => InboxStore<Transaction>) = (
   firestore: Firestore,
-  given?: FirestoreInboxOptions,
+  legacyOptions?: FirestoreInboxOptions,
 ) => {
-  const names = { timeout: 'callTimeout', transactionTime: 'attemptTimeout' };
-  const options = renameOptions<current.FirestoreInboxOptions>(given, names);
-  const name = given?.outbox;
+  const renames = { timeout: 'callTimeout', transactionTime: 'attemptTimeout' };
+  const options = renameOptions<current.FirestoreInboxOptions>(legacyOptions, renames);
+  const name = legacyOptions?.outbox;
   if (typeof name !== 'string') return current.firestoreInbox(firestore, options);
   text('outbox', name);
   const { callTimeout = '5s', clock } = options;

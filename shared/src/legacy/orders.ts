@@ -42,7 +42,7 @@ export type Orders = Readonly<{
   skip(key: string, number: number): Promise<boolean>;
 }>;
 
-const LISTED = { any: 'any', ready: 'due', waiting: 'waiting', halted: 'blocked' } as const;
+const CURRENT_STATE_NAMES = { any: 'any', ready: 'due', waiting: 'waiting', halted: 'blocked' } as const;
 
 function toView({ status, source: _source, held: _held, ...view }: admin.StreamView): StreamView {
   if (status === 'blocked') return { ...view, state: 'halted' };
@@ -64,8 +64,8 @@ export function orders(store: OrderStore, options: OrdersOptions): Orders {
       return { ...toView(rest), held: counted };
     },
     async list({ state = 'any', ...paging } = {}) {
-      oneOf(...Object.keys(LISTED))('state', state);
-      const page = await streams.list(consumer, { ...paging, state: LISTED[state] });
+      oneOf(...Object.keys(CURRENT_STATE_NAMES))('state', state);
+      const page = await streams.list(consumer, { ...paging, state: CURRENT_STATE_NAMES[state] });
       // The other methods cannot address a stream that belongs to one subscription.
       return {
         ...page,

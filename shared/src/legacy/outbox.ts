@@ -53,24 +53,24 @@ export function relay(store: stores.RelayStore, publisher: Publisher, options: R
     retry: { ...(min !== undefined && { min }), ...(max !== undefined && { max }) },
     ...rest,
   };
-  const own = current.relay(store, publisher, settings);
+  const outboxRelay = current.relay(store, publisher, settings);
   // The inbox may keep its rows in another store. If it is the same one, leases keep the two relays apart.
-  const ofInbox = inbox && current.relay(inbox.outbox, publisher, settings);
+  const inboxRelay = inbox && current.relay(inbox.outbox, publisher, settings);
   return addTroubled({
-    ...own,
+    ...outboxRelay,
     async pass(context: PassContext) {
-      const { due, done, failed, blocked, isWhole } = await own.sweep(context);
-      const more = await ofInbox?.sweep(context);
+      const { due, done, failed, blocked, isWhole } = await outboxRelay.sweep(context);
+      const inboxResult = await inboxRelay?.sweep(context);
       return {
         pending: due,
-        published: done + (more?.done ?? 0),
-        failed: failed + (more?.failed ?? 0),
+        published: done + (inboxResult?.done ?? 0),
+        failed: failed + (inboxResult?.failed ?? 0),
         halted: blocked,
         isWhole,
       };
     },
     async run(signal: AbortSignal) {
-      await Promise.all([own.run(signal), ofInbox?.run(signal)]);
+      await Promise.all([outboxRelay.run(signal), inboxRelay?.run(signal)]);
     },
   });
 }

@@ -9,14 +9,14 @@ import * as current from '../receive/deliver.ts';
 import { type HttpEndpointOptions, httpEndpoint } from '../receive/http-endpoint.ts';
 import { renameOptions, withRenamedOptions } from './rename.ts';
 
-const NAMES = { timeout: 'handlerTimeout' };
+const RENAMED_OPTIONS = { timeout: 'handlerTimeout' };
 
 /** @deprecated Import it from `pubsub-guarantees/receive`, where `timeout` is `handlerTimeout`. */
 export type DeliverOptions = Omit<current.DeliverOptions, 'handlerTimeout'> & Readonly<{ timeout: Duration }>;
 
 /** @deprecated Import it from `pubsub-guarantees/receive`. */
 export const deliver: (handler: Handler, message: Message, options: DeliverOptions) => Promise<Outcome> =
-  withRenamedOptions(current.deliver, 2, NAMES);
+  withRenamedOptions(current.deliver, 2, RENAMED_OPTIONS);
 
 /** @deprecated Use `HttpEndpointOptions` from `pubsub-guarantees/receive`. */
 export type HttpDoorOptions = Pick<HttpEndpointOptions, 'consumer' | 'source' | 'clock' | 'log'> &
@@ -27,7 +27,7 @@ export function httpDoor(handler: Handler, options: HttpDoorOptions): ReturnType
   isObject('options', options);
   const { deadLetters, ...rest } = options;
   return httpEndpoint(handler, {
-    ...renameOptions<HttpEndpointOptions>(rest, NAMES),
+    ...renameOptions<HttpEndpointOptions>(rest, RENAMED_OPTIONS),
     ...(deadLetters && { publisher: deadLetters.publisher, deadLetterTopic: deadLetters.topic }),
   });
 }

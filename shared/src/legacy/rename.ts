@@ -9,10 +9,10 @@ type Names = Readonly<Record<string, string>>;
  */
 export function renameOptions<Current>(options: unknown, names: Names): Current {
   if (typeof options !== 'object' || options === null) return options as Current;
-  const found = Object.entries(names).filter(([deprecated]) => deprecated in options);
-  if (found.length === 0) return options as Current;
+  const usedRenames = Object.entries(names).filter(([deprecated]) => deprecated in options);
+  if (usedRenames.length === 0) return options as Current;
   const renamed: Record<string, unknown> = { ...options };
-  for (const [deprecated, current] of found) {
+  for (const [deprecated, current] of usedRenames) {
     const value: unknown = Reflect.get(options, deprecated);
     if (value !== undefined && renamed[current] !== undefined) continue;
     renamed[current] ??= value;
@@ -32,6 +32,8 @@ export function withRenamedOptions<Result>(
 ): (...values: unknown[]) => Result {
   return (...values) =>
     current(
-      ...(values.map((value, at) => (at === position ? renameOptions(value, names) : value)) as never[]),
+      ...(values.map((value, index) =>
+        index === position ? renameOptions(value, names) : value,
+      ) as never[]),
     );
 }

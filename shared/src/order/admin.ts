@@ -10,17 +10,17 @@ import { withSignal } from '../async/time-limit.ts';
 import { contextFor } from '../core/context.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
-import { anyText, checkOptions, oneOf, required, type Shape, text, whole } from '../core/options.ts';
-import { type Decided, decidedCommit, type Looked } from './decided-commit.ts';
+import { anyText, checkOptions, oneOf, required, type Shape, text, integer } from '../core/options.ts';
+import { type StreamDecision, decidedCommit, type DecisionInput } from './decided-commit.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeld } from './failure.ts';
-import { discard } from './stored-form.ts';
+import { releasePayloads } from './stored-form.ts';
 import {
   hasLiveLease,
   isSkipped,
   NO_GAP,
   pendingError,
-  skippingTo,
+  skipToFields,
   type StreamFields,
   type StreamState,
   uncountedFailures,
@@ -83,14 +83,14 @@ const NAME_SHAPE: Shape<Required<StreamName>> = {
   source: anyText,
   key: required(text),
 };
-const LARGEST_PAGE = 500;
+const MAX_PAGE_SIZE = 500;
 const LIST_SHAPE: Shape<Required<StreamListOptions>> = {
   state: oneOf('any', 'due', 'waiting', 'blocked'),
-  pageSize: whole(1, LARGEST_PAGE),
+  pageSize: integer(1, MAX_PAGE_SIZE),
   pageToken: text,
 };
 /** How long the publish of a dead letter may take. */
-const PUBLISH_MS = 30_000;
+const PUBLISH_TIMEOUT_MS = 30_000;
 
 /** If `hasDeadLetters` is false, poison messages cannot be skipped. */
 export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): StreamOperations {
@@ -120,11 +120,11 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
       const after = pageToken === undefined ? {} : { after: pageToken };
       const { streams, next } = await store.list(consumer, { state, limit: pageSize, ...after });
       return {
-        streams: streams.flatMap((one) =>
-          'state' in one ? [streamView(one.ref, one.state, one.nowMs)] : [],
+        streams: streams.flatMap((listed) =>
+          'state' in listed ? [streamView(listed.ref, listed.state, listed.nowMs)] : [],
         ),
-        unreadable: streams.flatMap((one) =>
-          'state' in one ? [] : [{ key: one.ref.key, source: one.ref.source, error: one.error }],
+        unreadable: streams.flatMap((listed) =>
+          'state' in listed ? [] : [{ key: listed.ref.key, source: listed.ref.source, error: listed.error }],
         ),
         ...(next !== undefined && { nextPageToken: next }),
       };
@@ -132,23 +132,26 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
 
     async resume(stream) {
       const ref = refOf(stream);
-      return (await decidedCommit(policy, ref, resuming)) ?? unknown(ref);
+      return (await decidedCommit(policy, ref, decideResume)) ?? throwUnknownStream(ref);
     },
 
     async skip(stream, number) {
       const ref = refOf(stream);
-      let answer = (await decidedCommit(policy, ref, skipping(number, maxAhead, undefined))) ?? unknown(ref);
-      if (answer.kind === 'poison') {
-        const { held } = answer;
+      let skipResult =
+        (await decidedCommit(policy, ref, decideSkip(number, maxAhead, undefined))) ??
+        throwUnknownStream(ref);
+      if (skipResult.kind === 'poison') {
+        const { held } = skipResult;
         if (!hasDeadLetters) {
           const text = `Cannot skip message ${number} without a dead-letter topic, because it would be lost. Specify a dead-letter topic.`;
           throw new PermanentError('DEAD_LETTER_TOPIC_MISSING', text);
         }
-        await publishPoison(policy, ref, answer);
-        answer = (await decidedCommit(policy, ref, skipping(number, maxAhead, held))) ?? unknown(ref);
-        if (answer.kind === 'skipped') await discard(payloads, { log: silent }, [held]);
+        await publishPoison(policy, ref, skipResult);
+        skipResult =
+          (await decidedCommit(policy, ref, decideSkip(number, maxAhead, held))) ?? throwUnknownStream(ref);
+        if (skipResult.kind === 'skipped') await releasePayloads(payloads, { log: silent }, [held]);
       }
-      switch (answer.kind) {
+      switch (skipResult.kind) {
         case 'skipped':
           return true;
         case 'passed':
@@ -156,12 +159,12 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
         case 'tooFar':
           throw new PermanentError(
             'SEQUENCE_TOO_FAR_AHEAD',
-            `Cannot skip to ${number}. Expected: a positive integer at most ${maxAhead} past the last processed number, ${answer.last}.`,
+            `Cannot skip to ${number}. Expected: a positive integer at most ${maxAhead} past the last processed number, ${skipResult.last}.`,
           );
         case 'held':
           throw new PermanentError(
             'NUMBER_HELD',
-            `Cannot skip message ${answer.number}, because it has arrived and is waiting to run. Skip a missing number before it, or the number that blocks the stream.`,
+            `Cannot skip message ${skipResult.number}, because it has arrived and is waiting to run. Skip a missing number before it, or the number that blocks the stream.`,
           );
         case 'busy':
           throw new TransientError(
@@ -176,7 +179,7 @@ export function streamAdmin(policy: StreamPolicy, hasDeadLetters: boolean): Stre
 }
 
 /** The fields that unblock a stream and make it due. */
-const goingOn = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
+const unblockFields = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
   ...(uncounted !== undefined && { uncounted: { ...uncounted, failures: 0 } }),
   blocked: null,
   attempts: 0,
@@ -185,10 +188,10 @@ const goingOn = ({ uncounted }: StreamState, nowMs: number): StreamFields => ({
 });
 
 /** Unblocks a stream so that it retries the blocking number. */
-const resuming = ({ state, nowMs }: Looked): Decided<boolean> =>
-  state.blocked === null ? { result: false } : { result: true, fields: goingOn(state, nowMs) };
+const decideResume = ({ state, nowMs }: DecisionInput): StreamDecision<boolean> =>
+  state.blocked === null ? { result: false } : { result: true, fields: unblockFields(state, nowMs) };
 
-type Skipped =
+type SkipResult =
   | Readonly<{ kind: 'skipped' }>
   /** The number was already processed. */
   | Readonly<{ kind: 'passed' }>
@@ -204,8 +207,8 @@ type Skipped =
  * Skips missing numbers up to and including `number`, or the poison message that blocks the stream. `deadLettered` is
  * the held message whose dead letter is already published.
  */
-function skipping(number: number, maxAhead: number, deadLettered: HeldMessage | undefined) {
-  return ({ state, first, nowMs }: Looked): Decided<Skipped> => {
+function decideSkip(number: number, maxAhead: number, deadLettered: HeldMessage | undefined) {
+  return ({ state, first, nowMs }: DecisionInput): StreamDecision<SkipResult> => {
     if (!Number.isSafeInteger(number) || number < 1 || number > state.last + maxAhead)
       return { result: { kind: 'tooFar', last: state.last } };
     // This also recognizes our own commit if its reply was lost.
@@ -213,7 +216,7 @@ function skipping(number: number, maxAhead: number, deadLettered: HeldMessage | 
     if (state.lease !== null) return { result: { kind: 'busy' } };
     const result = { kind: 'skipped' } as const;
     // If the next number is a suspect, its start in the crashed batch still counts as an attempt.
-    const fields = { ...goingOn(state, nowMs), ...skippingTo(state, number), ...NO_GAP };
+    const fields = { ...unblockFields(state, nowMs), ...skipToFields(state, number), ...NO_GAP };
     if (first === undefined || first.number > number) return { result, fields };
     const isPoison = first.number === number && number === state.last + 1;
     if (!isPoison || state.blocked === null) return { result: { kind: 'held', number: first.number } };
@@ -226,12 +229,12 @@ function skipping(number: number, maxAhead: number, deadLettered: HeldMessage | 
 async function publishPoison(
   policy: StreamPolicy,
   ref: StreamRef,
-  { held, blocked }: Extract<Skipped, { kind: 'poison' }>,
+  { held, blocked }: Extract<SkipResult, { kind: 'poison' }>,
 ): Promise<void> {
   const { clock, payloads } = policy;
   const { consumer } = ref;
-  const deadline = clock.monotonic() + PUBLISH_MS;
-  await withSignal(clock, PUBLISH_MS, new AbortController().signal, async (signal) => {
+  const deadline = clock.monotonic() + PUBLISH_TIMEOUT_MS;
+  await withSignal(clock, PUBLISH_TIMEOUT_MS, new AbortController().signal, async (signal) => {
     const context = contextFor(clock, { consumer, source: held.source, deadline, signal });
     const publishDeadLetter = deadLetterPublisher(policy, new PermanentError(blocked.code, blocked.text));
     const outcome = await publishDeadLetter(await loadHeld(payloads, ref, held), context);
@@ -242,9 +245,9 @@ async function publishPoison(
   });
 }
 
-function unknown({ consumer, source, key }: StreamRef): never {
-  const from = source === '' ? '' : ` from ${source}`;
-  const text = `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(key)}${from}. Check the key, the consumer and the source.`;
+function throwUnknownStream({ consumer, source, key }: StreamRef): never {
+  const sourceSuffix = source === '' ? '' : ` from ${source}`;
+  const text = `Consumer ${consumer} has received no message with sequenceKey ${identifierHash(key)}${sourceSuffix}. Check the key, the consumer and the source.`;
   throw new PermanentError('STREAM_UNKNOWN', text);
 }
 

@@ -21,7 +21,7 @@ export type BatchSteps<Entry, Result> = Readonly<{
   maySend(entry: Entry): boolean;
 }>;
 
-type Run<Entry, Result> = {
+type EntryRun<Entry, Result> = {
   readonly entry: Entry;
   readonly deferral: Deferral;
   readonly result: Promise<Result>;
@@ -34,7 +34,7 @@ export class BatchPublish<Entry, Result> {
   readonly #entries: readonly Entry[];
   readonly #steps: BatchSteps<Entry, Result>;
   /** Runs that have started and whose result has not been returned. */
-  readonly #runs = new Map<Entry, Run<Entry, Result>>();
+  readonly #runs = new Map<Entry, EntryRun<Entry, Result>>();
   #wasRejected = false;
 
   constructor(entries: readonly Entry[], steps: BatchSteps<Entry, Result>) {
@@ -72,7 +72,7 @@ export class BatchPublish<Entry, Result> {
     this.#runs.clear();
   }
 
-  async #start(entry: Entry): Promise<Run<Entry, Result>> {
+  async #start(entry: Entry): Promise<EntryRun<Entry, Result>> {
     const deferral = new Deferral();
     const result = this.#steps.run(entry, deferral);
     const deferred = await Promise.race([deferral.reached, result.then(() => undefined)]);
@@ -82,7 +82,10 @@ export class BatchPublish<Entry, Result> {
   }
 
   /** Starts the entries after `head` until one does not fit the request. That run waits for its turn. */
-  async #gather(head: Run<Entry, Result>, first: DeferredPublish): Promise<readonly Run<Entry, Result>[]> {
+  async #gather(
+    head: EntryRun<Entry, Result>,
+    first: DeferredPublish,
+  ): Promise<readonly EntryRun<Entry, Result>[]> {
     const request = [head];
     if (first.publishBatch === undefined) return request;
     let bytes = messageBytes(first.message);
@@ -99,9 +102,9 @@ export class BatchPublish<Entry, Result> {
   }
 
   /** Settles the publishes of the request. Never rejects. */
-  async #send(gathered: readonly Run<Entry, Result>[]): Promise<void> {
-    const late = gathered.findIndex(({ entry }) => !this.#steps.maySend(entry));
-    const runs = late < 0 ? gathered : gathered.slice(0, late);
+  async #send(gathered: readonly EntryRun<Entry, Result>[]): Promise<void> {
+    const firstExpiredIndex = gathered.findIndex(({ entry }) => !this.#steps.maySend(entry));
+    const runs = firstExpiredIndex < 0 ? gathered : gathered.slice(0, firstExpiredIndex);
     for (const run of runs) run.isSent = true;
     const publishes = runs.flatMap(({ deferred }) => deferred ?? []);
     const [first] = publishes;

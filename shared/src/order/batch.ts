@@ -20,19 +20,19 @@ import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import {
   deadLetterPublisher,
-  exhausted,
+  exhaustedFailure,
   type Failure,
   failureOf,
   isDeadLettered,
-  judgeFailure,
+  decideRetry,
   loadHeld,
-  type Verdict,
+  type RetryDecision,
 } from './failure.ts';
-import { load } from './stored-form.ts';
+import { loadHeldMessage } from './stored-form.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 /** One number of a batch: a delivery, or a message that is held. */
-export type Entry = Readonly<{ number: number; hash: string }> &
+export type BatchEntry = Readonly<{ number: number; hash: string }> &
   (
     | Readonly<{ delivery: Delivery; held?: undefined }>
     | Readonly<{ delivery?: undefined; held: HeldMessage }>
@@ -41,7 +41,7 @@ export type Entry = Readonly<{ number: number; hash: string }> &
 export type Batch = Readonly<{
   /** The ID of the batch's lease. */
   owner: string;
-  entries: readonly Entry[];
+  entries: readonly BatchEntry[];
   /** Present if any entry is a held message. */
   host: Delivery | Visit | undefined;
   /** Attempts of the first number before this start. */
@@ -53,26 +53,26 @@ export type Batch = Readonly<{
 }>;
 
 /** The batch's results so far. `done` grows while the batch runs. */
-export type Progress = {
+export type BatchProgress = {
   readonly owner: string;
   /** If the host is a delivery, it stays unacknowledged until the batch ends. */
   readonly host: Delivery | Visit | undefined;
-  readonly done: Readonly<{ entry: Entry; outcome: Outcome }>[];
+  readonly done: Readonly<{ entry: BatchEntry; outcome: Outcome }>[];
   /** Absent if every entry ran, or if the batch ran out of time. */
   end?: BatchEnd;
 };
 
 export type BatchEnd =
-  | Readonly<{ kind: 'failed'; entry: Entry; verdict: Verdict }>
+  | Readonly<{ kind: 'failed'; entry: BatchEntry; verdict: RetryDecision }>
   /** It is poison, and its dead letter is confirmed. */
-  | Readonly<{ kind: 'skipped'; entry: Entry; verdict: Verdict; outcome: Outcome }>
+  | Readonly<{ kind: 'skipped'; entry: BatchEntry; verdict: RetryDecision; outcome: Outcome }>
   /** Its handler ignores its signal and may still be writing. */
-  | Readonly<{ kind: 'hung'; entry: Entry }>;
+  | Readonly<{ kind: 'hung'; entry: BatchEntry }>;
 
 type Ports = Pick<StreamPolicy, 'clock' | 'payloads' | 'deadLetters' | 'onPoison' | 'leaseMs'> &
-  Parameters<typeof judgeFailure>[0];
+  Parameters<typeof decideRetry>[0];
 
-export const newProgress = ({ owner, host }: Batch): Progress => ({ owner, host, done: [] });
+export const newProgress = ({ owner, host }: Batch): BatchProgress => ({ owner, host, done: [] });
 
 /**
  * Runs the batch and records its results in `progress`. Never rejects. `stop` is aborted when no further number may
@@ -84,30 +84,30 @@ export async function runBatch(
   ref: StreamRef,
   lease: Lease,
   batch: Batch,
-  progress: Progress,
+  progress: BatchProgress,
   signals: Readonly<{ stop: AbortSignal; lost: AbortSignal }>,
   onDone: () => void,
 ): Promise<void> {
   const { clock } = ports;
-  const endsAt = clock.monotonic() + ports.leaseMs / 3;
-  const hostOf = (entry: Entry): Delivery | Visit => {
+  const startDeadline = clock.monotonic() + ports.leaseMs / 3;
+  const hostOf = (entry: BatchEntry): Delivery | Visit => {
     const host = entry.delivery ?? batch.host;
     assert.ok(host !== undefined, 'a batch with a held message has a host');
     return host;
   };
-  const maySend = (entry: Entry): boolean =>
+  const maySend = (entry: BatchEntry): boolean =>
     !lease.isOver() && !signals.lost.aborted && !hostOf(entry).isOver();
-  const mayStart = (entry: Entry): boolean => {
+  const mayStart = (entry: BatchEntry): boolean => {
     const now = clock.monotonic();
     // The first entry may start at any time within the lease. Otherwise a batch with little time would never progress.
-    if (signals.stop.aborted || (entry !== batch.entries[0] && now >= endsAt)) return false;
+    if (signals.stop.aborted || (entry !== batch.entries[0] && now >= startDeadline)) return false;
     return maySend(entry) && (entry.held === undefined || now < hostOf(entry).startUntil);
   };
-  const run = (entry: Entry, deferral?: Deferral): Promise<Ran> =>
+  const run = (entry: BatchEntry, deferral?: Deferral): Promise<RunResult> =>
     runEntry(ports, lease, signals.lost, entry, hostOf(entry), deferral);
-  const isReady = ({ held }: Entry): boolean => held?.payload === undefined;
+  const isReady = ({ held }: BatchEntry): boolean => held?.payload === undefined;
   // After a failure each number gets its own request, so a message that fails every request cannot block its predecessors.
-  const together =
+  const batchPublish =
     batch.entries.length > 1 &&
     batch.uncounted === 0 &&
     batch.entries.every((entry) => isDeferrable(hostOf(entry).next))
@@ -115,68 +115,69 @@ export async function runBatch(
       : undefined;
 
   for (const entry of batch.entries) {
-    if (!together?.isSent(entry) && !mayStart(entry)) break;
+    if (!batchPublish?.isSent(entry) && !mayStart(entry)) break;
     const isFirst = progress.done.length === 0;
-    const before = isFirst ? batch : { attempts: 0, uncounted: 0 };
-    const ran = isFirst && batch.isExhausted ? 'exhausted' : await (together?.resultOf(entry) ?? run(entry));
-    if (ran === undefined) break;
+    const earlierFailures = isFirst ? batch : { attempts: 0, uncounted: 0 };
+    const runResult =
+      isFirst && batch.isExhausted ? 'exhausted' : await (batchPublish?.resultOf(entry) ?? run(entry));
+    if (runResult === undefined) break;
     let failure: Failure;
-    if (ran === 'exhausted') failure = exhausted(before.attempts);
-    else if (ran.kind === 'hung') {
+    if (runResult === 'exhausted') failure = exhaustedFailure(earlierFailures.attempts);
+    else if (runResult.kind === 'hung') {
       progress.end = { kind: 'hung', entry };
       break;
-    } else if (ran.outcome.kind === 'ack') {
-      progress.done.push({ entry, outcome: ran.outcome });
+    } else if (runResult.outcome.kind === 'ack') {
+      progress.done.push({ entry, outcome: runResult.outcome });
       onDone();
       continue;
-    } else failure = failureOf(ran.outcome, ran.aborted);
-    const verdict = judgeFailure(ports, before, failure);
-    progress.end = await ended(ports, ref, lease, signals.lost, entry, hostOf(entry), verdict);
+    } else failure = failureOf(runResult.outcome, runResult.aborted);
+    const verdict = decideRetry(ports, earlierFailures, failure);
+    progress.end = await endFailedBatch(ports, ref, lease, signals.lost, entry, hostOf(entry), verdict);
     break;
   }
-  together?.cancel();
+  batchPublish?.cancel();
 }
 
 function runEntry(
   { clock, payloads }: Ports,
   lease: Lease,
-  lost: AbortSignal,
-  entry: Entry,
+  lostSignal: AbortSignal,
+  entry: BatchEntry,
   host: Delivery | Visit,
   deferral: Deferral | undefined,
-): Promise<Ran> {
+): Promise<RunResult> {
   const { delivery, held } = entry;
-  const next: Handler = (message, inner) =>
-    deferral?.run(() => host.next(message, inner)) ?? host.next(message, inner);
-  return withinHost(host, payloads, () =>
-    runUnderLease(clock, lease, lost, sourceOf(entry), host.context, async (inner) => {
-      if (held === undefined) return next(delivery.message, inner);
+  const next: Handler = (message, innerContext) =>
+    deferral?.run(() => host.next(message, innerContext)) ?? host.next(message, innerContext);
+  return runInHostContext(host, payloads, () =>
+    runUnderLease(clock, lease, lostSignal, sourceOf(entry), host.context, async (innerContext) => {
+      if (held === undefined) return next(delivery.message, innerContext);
       // Decoding inside the run makes unreadable bytes an ordinary failure of this number.
-      const message = await load(payloads, held);
-      assertInTime(clock, inner);
-      return observeHeld(message, () => next(message, inner));
+      const message = await loadHeldMessage(payloads, held);
+      assertInTime(clock, innerContext);
+      return observeHeld(message, () => next(message, innerContext));
     }),
   );
 }
 
 /** A host outlives its messages, so each payload counts toward the host's bytes in flight only while it runs. */
-const withinHost = (
+const runInHostContext = (
   host: Delivery | Visit,
   payloads: Ports['payloads'],
-  run: () => Promise<Ran>,
-): Promise<Ran> => host.within(() => payloads?.duringPart?.(run) ?? run());
+  run: () => Promise<RunResult>,
+): Promise<RunResult> => host.within(() => payloads?.duringPart?.(run) ?? run());
 
-const sourceOf = ({ delivery, held }: Entry): string => delivery?.context.source ?? held?.source ?? '';
+const sourceOf = ({ delivery, held }: BatchEntry): string => delivery?.context.source ?? held?.source ?? '';
 
 /** With `onPoison: 'skip'`, publishes the dead letter while the lease still excludes other processes. */
-async function ended(
+async function endFailedBatch(
   ports: Ports,
   ref: StreamRef,
   lease: Lease,
-  lost: AbortSignal,
-  entry: Entry,
+  lostSignal: AbortSignal,
+  entry: BatchEntry,
   host: Delivery | Visit,
-  verdict: Verdict,
+  verdict: RetryDecision,
 ): Promise<BatchEnd> {
   const { failure, isPoison } = verdict;
   const failed: BatchEnd = { kind: 'failed', entry, verdict };
@@ -190,15 +191,22 @@ async function ended(
     entry.held === undefined
       ? Promise.resolve(entry.delivery.message)
       : loadHeld(ports.payloads, ref, entry.held);
-  const ran = await withinHost(host, ports.payloads, () =>
-    runUnderLease(ports.clock, lease, lost, sourceOf(entry), host.context, async (inner: Context) => {
-      const poison = await message();
-      assertInTime(ports.clock, inner);
-      return publishDeadLetter(poison, inner);
-    }),
+  const runResult = await runInHostContext(host, ports.payloads, () =>
+    runUnderLease(
+      ports.clock,
+      lease,
+      lostSignal,
+      sourceOf(entry),
+      host.context,
+      async (innerContext: Context) => {
+        const poison = await message();
+        assertInTime(ports.clock, innerContext);
+        return publishDeadLetter(poison, innerContext);
+      },
+    ),
   );
-  if (ran.kind !== 'finished' || !isDeadLettered(ran.outcome)) return failed;
-  return { kind: 'skipped', entry, verdict, outcome: ran.outcome };
+  if (runResult.kind !== 'finished' || !isDeadLettered(runResult.outcome)) return failed;
+  return { kind: 'skipped', entry, verdict, outcome: runResult.outcome };
 }
 
 type Lease = Readonly<{
@@ -211,26 +219,26 @@ type Lease = Readonly<{
   isOver(): boolean;
 }>;
 
-type Ran =
+type RunResult =
   | Readonly<{ kind: 'finished'; outcome: Outcome; aborted: boolean }>
   /** The handler ignores its signal. It may still be writing. */
   | Readonly<{ kind: 'hung' }>;
 
-const GRACE_MS = 1_000;
+const ABANDON_GRACE_MS = 1_000;
 
 /** `lost` is aborted when another process has taken the lease. */
 async function runUnderLease(
   clock: Clock,
   lease: Lease,
-  lost: AbortSignal,
+  lostSignal: AbortSignal,
   source: string,
   context: VisitContext,
   handle: (context: Context) => Promise<Outcome>,
-): Promise<Ran> {
+): Promise<RunResult> {
   const deadline = Math.min(lease.deadline, context.deadline);
-  const left = deadline - clock.monotonic();
-  if (left <= 0 || lease.isOver() || context.signal.aborted || lost.aborted) {
-    return { kind: 'finished', outcome: retry(overError('the handler was called')), aborted: true };
+  const remainingMs = deadline - clock.monotonic();
+  if (remainingMs <= 0 || lease.isOver() || context.signal.aborted || lostSignal.aborted) {
+    return { kind: 'finished', outcome: retry(leaseExpiredError('the handler was called')), aborted: true };
   }
   const controller = new AbortController();
   let abandon = (): void => undefined;
@@ -239,12 +247,12 @@ async function runUnderLease(
   const abort = (): void => {
     if (controller.signal.aborted) return;
     controller.abort(leaseLost("The stream's lease expired or was lost, or the delivery timed out."));
-    cancelAbandon = clock.after(GRACE_MS, abandon);
+    cancelAbandon = clock.after(ABANDON_GRACE_MS, abandon);
   };
-  const cancelAbort = clock.after(left, abort);
-  for (const signal of [context.signal, lost]) signal.addEventListener('abort', abort, { once: true });
+  const cancelAbort = clock.after(remainingMs, abort);
+  for (const signal of [context.signal, lostSignal]) signal.addEventListener('abort', abort, { once: true });
   const { consumer, now, log } = context;
-  const inner: Context = {
+  const innerContext: Context = {
     consumer,
     source,
     now,
@@ -254,13 +262,13 @@ async function runUnderLease(
     fencingToken: lease.token,
   };
   try {
-    const outcome = await Promise.race([outcomeFrom(handle, inner), hung]);
+    const outcome = await Promise.race([runHandler(handle, innerContext), hung]);
     if (outcome === 'hung') return { kind: 'hung' };
     return { kind: 'finished', outcome, aborted: controller.signal.aborted };
   } finally {
     cancelAbort();
     cancelAbandon();
-    for (const signal of [context.signal, lost]) signal.removeEventListener('abort', abort);
+    for (const signal of [context.signal, lostSignal]) signal.removeEventListener('abort', abort);
   }
 }
 
@@ -269,13 +277,13 @@ async function runUnderLease(
  * clock, because a reply can arrive before the timer fires.
  */
 function assertInTime(clock: Clock, { signal, deadline }: Context): void {
-  if (signal.aborted || clock.monotonic() >= deadline) throw overError('the message was read');
+  if (signal.aborted || clock.monotonic() >= deadline) throw leaseExpiredError('the message was read');
 }
 
-const overError = (before: string): Error =>
-  leaseLost(`The stream's lease expired or the delivery timed out before ${before}.`);
+const leaseExpiredError = (event: string): Error =>
+  leaseLost(`The stream's lease expired or the delivery timed out before ${event}.`);
 
-async function outcomeFrom(
+async function runHandler(
   handle: (context: Context) => Promise<Outcome>,
   context: Context,
 ): Promise<Outcome> {

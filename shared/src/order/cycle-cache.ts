@@ -24,13 +24,13 @@
  */
 import { type Clock, type Moment, momentOf } from '../core/clock.ts';
 import { heldView, type HeldView } from './held-view.ts';
-import { type Complete, contentBytes } from './plan.ts';
+import { type CompletePlan, contentBytes } from './plan.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
 import type { StreamDocument } from './stream-store.ts';
 
 /** A plan whose commit is applied. */
 export type Committed = Readonly<{
-  plan: Complete;
+  plan: CompletePlan;
   /** The document's version after the commit. It is the fencing token of any lease that the commit wrote. */
   token: string;
   /** When the commit was sent. Its lease counts from this moment. */
@@ -56,7 +56,7 @@ type Entry =
 
 type Contention = Readonly<{ level: 'none' } | { level: 'suspected' | 'confirmed'; ownCommit: string }>;
 
-type SentCommit = Readonly<{ plan: Complete; sentAt: Moment; isCheckpoint: boolean }>;
+type SentCommit = Readonly<{ plan: CompletePlan; sentAt: Moment; isCheckpoint: boolean }>;
 
 /** The limit far exceeds the number of commits that can still be applied. */
 const MAX_UNCONFIRMED_COMMITS = 200;
@@ -123,14 +123,14 @@ export class CycleCache {
     return snapshot;
   }
 
-  recordSent(id: string, plan: Complete, isCheckpoint: boolean): void {
+  recordSent(id: string, plan: CompletePlan, isCheckpoint: boolean): void {
     const [oldest] = this.#unconfirmed.keys();
     if (this.#unconfirmed.size >= MAX_UNCONFIRMED_COMMITS && oldest !== undefined)
       this.#unconfirmed.delete(oldest);
     this.#unconfirmed.set(id, { plan, sentAt: momentOf(this.#clock), isCheckpoint });
   }
 
-  recordRejected(snapshot: Snapshot, { create }: Complete): void {
+  recordRejected(snapshot: Snapshot, { create }: CompletePlan): void {
     this.markRejected(snapshot, numbersOf(create));
     this.#contention =
       this.#contention.level === 'none'
@@ -141,7 +141,7 @@ export class CycleCache {
   /** `version` is undefined after a transaction. */
   recordApplied(
     snapshot: Snapshot,
-    { fields, create, remove }: Complete,
+    { fields, create, remove }: CompletePlan,
     id: string,
     version?: string,
   ): void {

@@ -1,31 +1,39 @@
 /** The read phase of a cycle. It fetches the data that the pure planner (plan.ts) requests, until the plan is complete. */
 import { retry } from '../core/outcome.ts';
 import type { Committed, CycleCache, Snapshot } from './cycle-cache.ts';
-import type { Need, Situation } from './draft.ts';
+import type { PlanPrerequisite, PlanInput } from './draft.ts';
 import type { StoredMessages } from './fast-hold.ts';
 import type { StreamPolicy } from './options.ts';
-import { type Complete, isCommit, plan, type Plan } from './plan.ts';
-import { type Access, contradiction, findLeftovers, firstState, look, lookFor, PASSED } from './reads.ts';
-import { storedForm } from './stored-form.ts';
+import { type CompletePlan, isCommit, planCycle, type Plan } from './plan.ts';
+import {
+  type StreamReads,
+  heldCountMismatchError,
+  findLeftovers,
+  initialStreamState,
+  loadHeldPages,
+  needHeldNumbers,
+  LOWEST_NUMBERS_PAGE,
+} from './reads.ts';
+import { toStoredForm } from './stored-form.ts';
 import type { StreamRef } from './stream-store.ts';
 
 /** The worker's state. It is fetched for each plan, so that the plan includes every delivery so far. */
 export type Inputs = Pick<
-  Situation,
+  PlanInput,
   'mailbox' | 'visit' | 'progress' | 'running' | 'isStopping' | 'mayStart'
 >;
 
 type Applied = Readonly<{ kind: 'applied'; committed: Committed }>;
-type Encode = Extract<Need, { kind: 'encode' }>;
+type Encode = Extract<PlanPrerequisite, { kind: 'encode' }>;
 export type Leftovers = Readonly<{ kind: 'leftovers'; leftovers: readonly number[]; snapshot: Snapshot }>;
 /** `contended`: the stream changes faster than it can be read without a transaction. */
-type Decision = Complete | Applied | Leftovers | Readonly<{ kind: 'contended' }>;
+type Decision = CompletePlan | Applied | Leftovers | Readonly<{ kind: 'contended' }>;
 
 type CyclePlanner = Readonly<{
   /** Reads, plans, looks up and encodes until the plan is complete. */
-  decide(access: Access, inputs: () => Inputs): Promise<Decision>;
+  decide(access: StreamReads, inputs: () => Inputs): Promise<Decision>;
   /** Reads the stream's document into the cache. */
-  refresh(access: Access): Promise<Snapshot>;
+  refresh(access: StreamReads): Promise<Snapshot>;
   mayHoldFast(inputs: Inputs): boolean;
 }>;
 
@@ -35,14 +43,14 @@ type Options = Readonly<{
   cache: CycleCache;
   stored: StoredMessages;
   /** The access outside a transaction, whose reads can race with other commits. */
-  direct: Access;
+  direct: StreamReads;
 }>;
 
 /** After this many reads that raced with other commits, the cycle continues in a transaction. */
 const MAX_RACES = 3;
 
 export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): CyclePlanner {
-  async function decide(access: Access, inputs: () => Inputs): Promise<Decision> {
+  async function decide(access: StreamReads, inputs: () => Inputs): Promise<Decision> {
     let isFresh = false;
     /** The versions at which the held messages differed from the document's count. */
     const contradicted: (string | undefined)[] = [];
@@ -61,23 +69,26 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
       }
       const snapshot = cache.current();
       const step: Plan =
-        existing.length > 0 ? lookFor(existing) : plan(buildSituation(snapshot, isFresh, inputs()));
+        existing.length > 0
+          ? needHeldNumbers(existing)
+          : planCycle(buildSituation(snapshot, isFresh, inputs()));
       switch (step.kind) {
         case 'read':
           cache.markStale();
           break;
         case 'look': {
-          const found = await look(access, snapshot, step.pages);
+          const found = await loadHeldPages(access, snapshot, step.pages);
           if (found.length > 0) return { kind: 'leftovers', leftovers: found, snapshot };
           const isFound =
             existing.length === 0 || existing.some((number) => typeof snapshot.view.at(number) === 'object');
-          if (isFound && !snapshot.view.disagrees()) break;
+          if (isFound && !snapshot.view.contradictsCount()) break;
           // The reads probably span two versions. If not, the count includes leftovers or the stream is damaged.
           const repeats = contradicted.filter((version) => version === snapshot.version).length;
-          if (repeats > 1) throw contradiction(ref);
+          if (repeats > 1) throw heldCountMismatchError(ref);
           contradicted.push(snapshot.version);
           cache.clear();
-          const leftovers = repeats === 1 ? await findLeftovers(access, snapshot.state, [PASSED]) : [];
+          const leftovers =
+            repeats === 1 ? await findLeftovers(access, snapshot.state, [LOWEST_NUMBERS_PAGE]) : [];
           if (leftovers.length > 0) return { kind: 'leftovers', leftovers, snapshot };
           if (existing.length > 0) cache.markRejected(snapshot, existing);
           if (access === direct && new Set(contradicted).size >= MAX_RACES) return { kind: 'contended' };
@@ -96,10 +107,10 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
     }
   }
 
-  async function refresh(access: Access): Promise<Snapshot> {
+  async function refresh(access: StreamReads): Promise<Snapshot> {
     const before = cache.entry;
     const document = await access.read();
-    const state = document.state ?? (await firstState(policy, ref));
+    const state = document.state ?? (await initialStreamState(policy, ref));
     access.assertOpen();
     return cache.recordRead(before, document, state);
   }
@@ -107,7 +118,7 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
   const mayHoldFast = ({ progress, visit }: Inputs): boolean =>
     policy.fastHold && cache.contention !== 'none' && progress === undefined && visit === undefined;
 
-  function buildSituation({ state, view, offsetMs }: Snapshot, isFresh: boolean, inputs: Inputs): Situation {
+  function buildSituation({ state, view, offsetMs }: Snapshot, isFresh: boolean, inputs: Inputs): PlanInput {
     const monotonic = policy.clock.monotonic();
     const nowMs = monotonic + offsetMs;
     const fast = { confirmed: stored.confirmed, mayHoldFast: mayHoldFast(inputs) };
@@ -119,7 +130,7 @@ export function cyclePlanner({ policy, ref, cache, stored, direct }: Options): C
       deliveries.map(async (delivery) => {
         try {
           delivery.encoded(
-            await storedForm(policy, ref, delivery.arrival, delivery.message, delivery.context),
+            await toStoredForm(policy, ref, delivery.arrival, delivery.message, delivery.context),
           );
         } catch (error) {
           delivery.encoded('tooLarge');

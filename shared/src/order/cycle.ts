@@ -11,8 +11,8 @@ import { type Committed, CycleCache, numbersOf, type Snapshot } from './cycle-ca
 import { cyclePlanner, type Inputs, type Leftovers } from './cycle-planner.ts';
 import { StoredMessages, toFastHold, writeFastHold } from './fast-hold.ts';
 import type { StreamPolicy } from './options.ts';
-import { type Complete, isCommit } from './plan.ts';
-import type { Access } from './reads.ts';
+import { type CompletePlan, isCommit } from './plan.ts';
+import type { StreamReads } from './reads.ts';
 import type { StreamChange, StreamRef } from './stream-store.ts';
 
 export type Cycle = Readonly<{
@@ -36,7 +36,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   const { store, clock } = policy;
   const cache = new CycleCache(clock);
   const stored = new StoredMessages();
-  const direct: Access = {
+  const direct: StreamReads = {
     read: () => store.read(ref),
     held: (...page) => store.held(ref, ...page),
     assertOpen: () => undefined,
@@ -44,7 +44,7 @@ export function streamCycle(policy: StreamPolicy, ref: StreamRef, fits: (bytes: 
   const { decide, refresh, mayHoldFast } = cyclePlanner({ policy, ref, cache, stored, direct });
 
   /** Assigns the commit's ID, and records the commit as unconfirmed. */
-  function prepareCommit(plan: Complete, isCheckpoint: boolean): StreamChange & Readonly<{ id: string }> {
+  function prepareCommit(plan: CompletePlan, isCheckpoint: boolean): StreamChange & Readonly<{ id: string }> {
     const id = policy.newId();
     cache.recordSent(id, plan, isCheckpoint);
     const { fields, create, remove } = plan;

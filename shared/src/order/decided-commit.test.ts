@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { sleep } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { decidedCommit, type Decided, type Looked } from './decided-commit.ts';
+import { decidedCommit, type StreamDecision, type DecisionInput } from './decided-commit.ts';
 import { memoryStreams } from './memory.ts';
 import type { StreamStore } from './stream-store.ts';
 import { heldAs, made, patchOf } from '../fixtures/stream-samples.ts';
 
-const counting = ({ state }: Looked): Decided<number> => ({
+const counting = ({ state }: DecisionInput): StreamDecision<number> => ({
   result: state.attempts + 1,
   fields: { attempts: state.attempts + 1 },
 });
@@ -77,7 +77,7 @@ test('W11: decidedCommit does not repeat an applied commit whose response was lo
         throw storeUnavailable('the reply was lost');
       },
     };
-    const decide = ({ state }: Looked): Decided<string> =>
+    const decide = ({ state }: DecisionInput): StreamDecision<string> =>
       state.last === 4
         ? { result: 'done before' }
         : { result: 'done', fields: { last: 4, held: 0 }, remove: [4] };
@@ -131,7 +131,7 @@ test('decidedCommit decides again if a message is held between its read and its 
       return answer;
     },
   };
-  const decide = ({ first }: Looked): Decided<number | undefined> => ({
+  const decide = ({ first }: DecisionInput): StreamDecision<number | undefined> => ({
     result: first?.number,
     fields: { attempts: 1 },
   });

@@ -17,9 +17,9 @@ import type {
 } from './stream-store.ts';
 
 /** The input of a decision: the stream's document and the first held message after `last`. */
-export type Looked = Readonly<{ state: StreamState; nowMs: number; first: HeldMessage | undefined }>;
+export type DecisionInput = Readonly<{ state: StreamState; nowMs: number; first: HeldMessage | undefined }>;
 
-export type Decided<Result> = Readonly<{
+export type StreamDecision<Result> = Readonly<{
   result: Result;
   /** If absent, nothing is written. */
   fields?: StreamFields;
@@ -27,8 +27,8 @@ export type Decided<Result> = Readonly<{
 }>;
 
 /** After this many rejected or unconfirmed commits, the change uses transactions, which the store queues. */
-const CONDITIONAL = 3;
-const MOST = 6;
+const MAX_CONDITIONAL_ATTEMPTS = 3;
+const MAX_ATTEMPTS = 6;
 /** Longer than two store timeouts, but short enough to leave a sweep time for other streams. */
 const BUDGET_MS = 20_000;
 
@@ -39,33 +39,33 @@ const BUDGET_MS = 20_000;
 export async function decidedCommit<Result>(
   { store, clock, newId }: Pick<StreamPolicy, 'store' | 'clock' | 'newId'>,
   ref: StreamRef,
-  decide: (looked: Looked) => Decided<Result>,
+  decide: (input: DecisionInput) => StreamDecision<Result>,
 ): Promise<Result | undefined> {
-  const tried = new Map<string, Result>();
+  const resultsByCommitId = new Map<string, Result>();
 
-  type Planned = Readonly<{ result: Result | undefined; change?: StreamChange; state?: StreamState }>;
+  type PlannedChange = Readonly<{ result: Result | undefined; change?: StreamChange; state?: StreamState }>;
   const plan = async (
     { state, nowMs }: StreamDocument,
     held: (from: number, limit: number) => Promise<readonly HeldMessage[]>,
-  ): Promise<Planned> => {
+  ): Promise<PlannedChange> => {
     if (state === undefined) return { result: undefined };
-    if (tried.has(state.commit)) return { result: tried.get(state.commit) };
+    if (resultsByCommitId.has(state.commit)) return { result: resultsByCommitId.get(state.commit) };
     const [first] = await held(state.last + 1, 1);
     const { result, fields, remove } = decide({ state, nowMs, first });
     if (fields === undefined) return { result };
     const patch = { ...fields, commit: newId() };
-    tried.set(patch.commit, result);
+    resultsByCommitId.set(patch.commit, result);
     return { result, state, change: { patch, ...(remove !== undefined && { remove }) } };
   };
 
-  const conditional = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
+  const tryConditionalCommit = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
     const document = await store.read(ref);
     const { result, state, change } = await plan(document, (from, limit) => store.held(ref, from, limit));
     if (state === undefined || change === undefined) return { done: true, result };
     const version = await store.commit(ref, { version: document.version, state }, change);
     return { done: version !== undefined, result };
   };
-  const transactional = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
+  const tryTransaction = async (): Promise<Readonly<{ done: boolean; result: Result | undefined }>> => {
     const work = async ({ read, held, commit }: StreamTransaction): Promise<Result | undefined> => {
       const { result, state, change } = await plan(await read(), held);
       if (state !== undefined && change !== undefined) commit(state, change);
@@ -75,19 +75,21 @@ export async function decidedCommit<Result>(
     return { done: applied, result };
   };
 
-  const until = clock.monotonic() + BUDGET_MS;
+  const deadline = clock.monotonic() + BUDGET_MS;
   let failure: unknown = new TransientError(
     'STREAM_BUSY',
     'Another process changed the stream during every attempt. Try again.',
   );
-  for (let turn = 0; turn < MOST; turn += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     try {
-      const { done, result } = await (turn < CONDITIONAL ? conditional() : transactional());
+      const { done, result } = await (attempt < MAX_CONDITIONAL_ATTEMPTS
+        ? tryConditionalCommit()
+        : tryTransaction());
       if (done) return result;
     } catch (error) {
       failure = error;
       // Retry only if a commit was sent and may have been applied.
-      if (tried.size === 0 || clock.monotonic() >= until) throw error;
+      if (resultsByCommitId.size === 0 || clock.monotonic() >= deadline) throw error;
     }
   }
   throw failure;

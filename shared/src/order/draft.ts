@@ -1,13 +1,13 @@
 /** The inputs of one cycle's plan, and the commit that the plan is building. */
 import type { Outcome } from '../core/outcome.ts';
-import type { Batch, BatchEnd, Progress } from './batch.ts';
+import type { Batch, BatchEnd, BatchProgress } from './batch.ts';
 import type { HeldView, Page } from './held-view.ts';
 import type { Delivery, Visit } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import { applyPatch, type StreamFields, type StreamState } from './stream-state.ts';
 import type { HeldMessage } from './stream-store.ts';
 
-export type Situation = Readonly<{
+export type PlanInput = Readonly<{
   policy: Pick<
     StreamPolicy,
     'leaseMs' | 'maxAhead' | 'maxAttempts' | 'onPoison' | 'onUnknownStale' | 'pageSize' | 'start'
@@ -23,7 +23,7 @@ export type Situation = Readonly<{
   /** By number: messages that were stored before `state` was read, and that it does not contradict. */
   confirmed?: ReadonlyMap<number, HeldMessage>;
   /** The results of the latest batch, if no commit has recorded them yet. */
-  progress: Progress | undefined;
+  progress: BatchProgress | undefined;
   /** Set if the batch is still running. This cycle is then a checkpoint. */
   running: Batch | undefined;
   /** The pending deliveries, in arrival order. */
@@ -39,10 +39,10 @@ export type Situation = Readonly<{
   owner: string;
 }>;
 
-export type Answer = Readonly<{ delivery: Delivery; outcome: Outcome }>;
+export type DeliveryOutcome = Readonly<{ delivery: Delivery; outcome: Outcome }>;
 
 /** The I/O or encoding that a plan needs before it can complete. */
-export type Need =
+export type PlanPrerequisite =
   | Readonly<{ kind: 'read' }>
   | Readonly<{ kind: 'look'; pages: readonly Page[] }>
   | Readonly<{ kind: 'encode'; deliveries: readonly Delivery[] }>;
@@ -55,7 +55,7 @@ export type Draft = {
   isOwner: boolean;
   readonly create: Map<number, HeldMessage>;
   readonly remove: Map<number, HeldMessage>;
-  readonly answers: Answer[];
+  readonly answers: DeliveryOutcome[];
   /** How the settled batch ended. Set only if this worker held its lease. */
   ended: BatchEnd | undefined;
   /** Deliveries that are acknowledged because of `onUnknownStale`. */
@@ -64,7 +64,7 @@ export type Draft = {
   drained: number;
 };
 
-export const newDraft = ({ state, progress }: Situation): Draft => ({
+export const newDraft = ({ state, progress }: PlanInput): Draft => ({
   state,
   fields: {},
   isOwner: progress !== undefined && state.lease?.owner === progress.owner,
@@ -81,7 +81,7 @@ export function addToCommit(draft: Draft, fields: StreamFields, nowMs: number): 
   draft.state = applyPatch(draft.state, fields, nowMs);
 }
 
-export const isWritten = ({ fields, create, remove }: Draft): boolean =>
+export const hasWrites = ({ fields, create, remove }: Draft): boolean =>
   Object.keys(fields).length > 0 || create.size > 0 || remove.size > 0;
 
 /** The held message of a number as the commit will leave it. */
@@ -97,14 +97,14 @@ export function heldAt(
 export function firstHeld({ create, remove, state }: Draft, view: HeldView): ReturnType<HeldView['first']> {
   let from = state.last + 1;
   while (remove.has(from)) from += 1;
-  const known = view.first(from);
-  const created = Math.min(...create.keys());
-  if (known === 'unknown') return created === from ? created : 'unknown';
-  if (known === 'none') return created === Infinity ? 'none' : created;
-  return Math.min(known, created);
+  const firstCached = view.first(from);
+  const firstCreated = Math.min(...create.keys());
+  if (firstCached === 'unknown') return firstCreated === from ? firstCreated : 'unknown';
+  if (firstCached === 'none') return firstCreated === Infinity ? 'none' : firstCreated;
+  return Math.min(firstCached, firstCreated);
 }
 
-export const look = (view: HeldView, number: number, pageSize: number): Need => ({
+export const needHeldPage = (view: HeldView, number: number, pageSize: number): PlanPrerequisite => ({
   kind: 'look',
   pages: [view.pageAt(number, pageSize)],
 });

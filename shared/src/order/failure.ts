@@ -11,10 +11,10 @@ import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { cutText } from '../dead-letter/cut-text.ts';
-import { askedPauseMs, deadLetter, type Outcome } from '../core/outcome.ts';
+import { truncateText } from '../dead-letter/cut-text.ts';
+import { requestedDelayMs, deadLetter, type Outcome } from '../core/outcome.ts';
 import type { StreamPolicy } from './options.ts';
-import { load } from './stored-form.ts';
+import { loadHeldMessage } from './stored-form.ts';
 import type { Blocked } from './stream-state.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 
@@ -30,7 +30,7 @@ export type Failure = Readonly<{
   afterMs: number;
 }>;
 
-export type Verdict = Readonly<{
+export type RetryDecision = Readonly<{
   failure: Failure;
   /** The counted attempts, including this one if it counts. */
   attempts: number;
@@ -43,28 +43,28 @@ export type Verdict = Readonly<{
 }>;
 
 /** Ten years, like the longest delay. Stores cannot write times after the year 9999. */
-const LONGEST_PAUSE_MS = 315_360_000_000;
+const MAX_BACKOFF_MS = 315_360_000_000;
 
-export function judgeFailure(
+export function decideRetry(
   policy: Pick<StreamPolicy, 'retryMinMs' | 'retryMaxMs' | 'maxAttempts'>,
-  before: Pick<Verdict, 'attempts' | 'uncounted'>,
+  earlierFailures: Pick<RetryDecision, 'attempts' | 'uncounted'>,
   failure: Failure,
-): Verdict {
+): RetryDecision {
   const { retryMinMs, retryMaxMs, maxAttempts } = policy;
-  const attempts = before.attempts + (failure.counts ? 1 : 0);
-  const uncounted = before.uncounted + (failure.counts ? 0 : 1);
+  const attempts = earlierFailures.attempts + (failure.counts ? 1 : 0);
+  const uncounted = earlierFailures.uncounted + (failure.counts ? 0 : 1);
   const pauseMs = pauseAfter(attempts + uncounted, { minMs: retryMinMs, maxMs: retryMaxMs });
   return {
     failure,
     attempts,
     uncounted,
-    pauseMs: Math.min(Math.max(pauseMs, failure.afterMs), LONGEST_PAUSE_MS),
+    pauseMs: Math.min(Math.max(pauseMs, failure.afterMs), MAX_BACKOFF_MS),
     isPoison: failure.permanent || (failure.counts && attempts >= maxAttempts),
   };
 }
 
 /** The failure of a number whose attempts were used up by crashes or lost leases. */
-export const exhausted = (attempts: number): Failure => ({
+export const exhaustedFailure = (attempts: number): Failure => ({
   error: new PermanentError(
     'ATTEMPTS_EXHAUSTED',
     `The message was started ${attempts} times. During the last attempt, its process crashed or lost its lease.`,
@@ -79,15 +79,15 @@ export const exhausted = (attempts: number): Failure => ({
 export function failureOf(outcome: Exclude<Outcome, { kind: 'ack' }>, aborted: boolean): Failure {
   return {
     error: outcome.error,
-    counts: !aborted && !isOutage(outcome.error) && !isMissingHere(outcome.error),
-    permanent: !aborted && outcome.kind === 'deadLetter' && !isMissingHere(outcome.error),
+    counts: !aborted && !isOutage(outcome.error) && !isPayloadStoreMissing(outcome.error),
+    permanent: !aborted && outcome.kind === 'deadLetter' && !isPayloadStoreMissing(outcome.error),
     published: outcome.kind === 'deadLetter' && outcome.published === true,
-    afterMs: askedPauseMs(outcome),
+    afterMs: requestedDelayMs(outcome),
   };
 }
 
 /** This process lacks a setting that another process has, which is not the message's fault. */
-const isMissingHere = (error: unknown): boolean =>
+const isPayloadStoreMissing = (error: unknown): boolean =>
   error instanceof PermanentError && error.code === 'NO_PAYLOAD_STORE';
 
 /** Returns a handler that dead-letters a message. Its outcome shows whether the publish was confirmed. */
@@ -112,7 +112,7 @@ export async function loadHeld(
   held: HeldMessage,
 ): Promise<Message> {
   try {
-    return await load(payloads, held);
+    return await loadHeldMessage(payloads, held);
   } catch (error) {
     if (!(error instanceof PermanentError) || error.code === 'NO_PAYLOAD_STORE') throw error;
     return {
@@ -125,8 +125,8 @@ export async function loadHeld(
 }
 
 /** Stores a shortened error for operators. The log has the full text. */
-export const blockedBy = (error: unknown, atMs: number): Blocked => ({
-  code: cutText(codeOf(error), 100),
-  text: cutText(textOf(error), 300),
+export const toBlockedState = (error: unknown, atMs: number): Blocked => ({
+  code: truncateText(codeOf(error), 100),
+  text: truncateText(textOf(error), 300),
   atMs,
 });

@@ -10,11 +10,11 @@
  * A message that passes such a read cannot become a leftover: its number can only start, or be skipped, in a commit
  * whose version includes the message.
  */
-import type { Situation } from './draft.ts';
+import type { PlanInput } from './draft.ts';
 import type { HeldView, Page } from './held-view.ts';
 import type { Delivery } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
-import type { Complete } from './plan.ts';
+import type { CompletePlan } from './plan.ts';
 import { isMoving, runHash, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamHold, StreamRef } from './stream-store.ts';
 
@@ -26,12 +26,12 @@ function isLeftover(state: StreamState, { number, hash, unchecked }: HeldMessage
 }
 
 export const leftoverNumbers = (state: StreamState, messages: readonly HeldMessage[]): readonly number[] => [
-  ...new Set(messages.filter((one) => isLeftover(state, one)).map(({ number }) => number)),
+  ...new Set(messages.filter((item) => isLeftover(state, item)).map(({ number }) => number)),
 ];
 
 /** The plan as an unconditional write. Undefined unless it only holds messages for a stream that is moving. */
 export function toFastHold(
-  { fields, create, remove }: Complete,
+  { fields, create, remove }: CompletePlan,
   state: StreamState,
   nowMs: number,
 ): Omit<StreamHold, 'commit'> | undefined {
@@ -75,13 +75,15 @@ export class StoredMessages {
   }
 
   /** Leaves deliveries that arrived after the hold to the next cycle, so that steady traffic cannot prolong this one. */
-  restrict<Inputs extends Pick<Situation, 'mailbox'>>(inputs: Inputs): Inputs {
-    const waiting = this.#mailbox;
-    return waiting ? { ...inputs, mailbox: inputs.mailbox.filter((one) => waiting.has(one)) } : inputs;
+  restrict<Inputs extends Pick<PlanInput, 'mailbox'>>(inputs: Inputs): Inputs {
+    const mailboxAtHold = this.#mailbox;
+    return mailboxAtHold
+      ? { ...inputs, mailbox: inputs.mailbox.filter((item) => mailboxAtHold.has(item)) }
+      : inputs;
   }
 
   /** True if an outcome of the plan rests on an unchecked message that no read has confirmed. */
-  addUnconfirmed({ answers, keep }: Complete, view: HeldView): boolean {
+  addUnconfirmed({ answers, keep }: CompletePlan, view: HeldView): boolean {
     const messages = [...answers, ...(keep ? [keep] : [])].flatMap(({ delivery }) => {
       const held = view.at(delivery.arrival.number);
       if (typeof held !== 'object' || held.unchecked === undefined) return [];
@@ -96,8 +98,10 @@ export class StoredMessages {
     const messages = [...this.confirmed.values(), ...this.#pending];
     this.#pending = [];
     this.confirmed.clear();
-    for (const one of messages) if (!isLeftover(state, one)) this.confirmed.set(one.number, one);
-    return messages.filter((one) => isLeftover(state, one)).map(({ number }) => ({ from: number, limit: 1 }));
+    for (const item of messages) if (!isLeftover(state, item)) this.confirmed.set(item.number, item);
+    return messages
+      .filter((item) => isLeftover(state, item))
+      .map(({ number }) => ({ from: number, limit: 1 }));
   }
 
   clear(): void {

@@ -6,10 +6,17 @@
  * republish the same numbers twice.
  */
 import { ATTR, count } from '../telemetry/instruments.ts';
-import { type Decided, decidedCommit, type Looked } from './decided-commit.ts';
+import { type StreamDecision, decidedCommit, type DecisionInput } from './decided-commit.ts';
 import type { StreamPolicy } from './options.ts';
 import { logFieldsOf } from './report.ts';
-import { hasNotBegun, isOpening, isSkipped, NO_GAP, skippingTo, type StreamState } from './stream-state.ts';
+import {
+  hasNotBegun,
+  predatesConsumer,
+  isSkipped,
+  NO_GAP,
+  skipToFields,
+  type StreamState,
+} from './stream-state.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 import type { VisitContext } from './mailbox.ts';
 
@@ -23,7 +30,7 @@ export type GapsClosed = Readonly<{
   skipped: number;
 }>;
 
-const NOTHING: GapsClosed = { repaired: 0, skipped: 0 };
+const NO_GAPS_CLOSED: GapsClosed = { repaired: 0, skipped: 0 };
 
 /** Whether the settings ever repair or skip a gap. */
 export const closesGaps = ({ repair, onGap, counter }: StreamPolicy): boolean =>
@@ -46,15 +53,15 @@ export async function closeGap(
 ): Promise<GapsClosed> {
   const { store, gapTimeoutMs } = policy;
   // A due stream may already hold the missing number, so it must be visited first.
-  if (state.readyAt !== null || !mayAct(state, gapTimeoutMs, nowMs)) return NOTHING;
-  const opens = isOpening(state, state.last + 1);
+  if (state.readyAt !== null || !mayCloseGap(state, gapTimeoutMs, nowMs)) return NO_GAPS_CLOSED;
+  const isInitialGap = predatesConsumer(state, state.last + 1);
   // Messages from before the subscription are not republished, because every other subscriber would get them again.
-  const repair = opens && hasNotBegun(state) ? undefined : policy.repair;
+  const repair = isInitialGap && hasNotBegun(state) ? undefined : policy.repair;
   // Missing numbers below the opening predate this consumer, so `onGap` does not apply.
-  const action = opens ? 'skip' : policy.onGap;
-  if (repair === undefined && action === 'wait') return NOTHING;
+  const action = isInitialGap ? 'skip' : policy.onGap;
+  if (repair === undefined && action === 'wait') return NO_GAPS_CLOSED;
   const missing = gapOf(state, (await store.held(ref, state.last + 1, 1))[0]);
-  if (missing === undefined) return NOTHING;
+  if (missing === undefined) return NO_GAPS_CLOSED;
   // With `skip`, a gap is repaired only once. If it is still open after another timeout, the repair did not help.
   if (repair !== undefined && (state.repairedAt === null || action === 'wait')) {
     const { length: repaired } = await repair.republish(ref.key, missing);
@@ -63,22 +70,22 @@ export async function closeGap(
       const event = repaired > 0 ? 'order_gap_repaired' : 'order_gap_not_found';
       const fields = { event, ...logFieldsOf(ref), ...missing, numbers: repaired };
       context.log.warn("Tried to republish missing messages from the publisher's outbox.", fields);
-      await decidedCommit(policy, ref, markingRepair(missing));
+      await decidedCommit(policy, ref, decideRepairMark(missing));
       return { repaired, skipped: 0 };
     }
   }
-  if (action === 'wait') return NOTHING;
-  const end = opens ? Math.min(missing.to, (state.opening ?? 1) - 1) : missing.to;
-  const gap = await decidedCommit(policy, ref, skippingGap(gapTimeoutMs, { from: missing.from, to: end }));
-  return gap === undefined ? NOTHING : skipped(ref, state, gap, context);
+  if (action === 'wait') return NO_GAPS_CLOSED;
+  const end = isInitialGap ? Math.min(missing.to, (state.opening ?? 1) - 1) : missing.to;
+  const gap = await decidedCommit(policy, ref, decideGapSkip(gapTimeoutMs, { from: missing.from, to: end }));
+  return gap === undefined ? NO_GAPS_CLOSED : reportSkippedGap(ref, state, gap, context);
 }
 
-function skipped(ref: StreamRef, before: StreamState, gap: Gap, { log }: VisitContext): GapsClosed {
-  if (isOpening(before, gap.from) && hasNotBegun(before)) {
+function reportSkippedGap(ref: StreamRef, before: StreamState, gap: Gap, { log }: VisitContext): GapsClosed {
+  if (predatesConsumer(before, gap.from) && hasNotBegun(before)) {
     // These numbers predate the consumer, so skipping them is not an error.
     const fields = { event: 'order_stream_began', ...logFieldsOf(ref), first: gap.to + 1 };
     log.info('Started a stream after skipping numbers from before this consumer joined.', fields);
-    return NOTHING;
+    return NO_GAPS_CLOSED;
   }
   const numbers = gap.to - gap.from + 1;
   count('gapSkips', { [ATTR.consumer]: ref.consumer });
@@ -88,29 +95,33 @@ function skipped(ref: StreamRef, before: StreamState, gap: Gap, { log }: VisitCo
 }
 
 /** Skips the numbers of a timed-out gap, but not beyond `missing`. */
-function skippingGap(timeoutMs: number, missing: Gap) {
-  return ({ state, nowMs, first }: Looked): Decided<Gap | undefined> => {
+function decideGapSkip(timeoutMs: number, missing: Gap) {
+  return ({ state, nowMs, first }: DecisionInput): StreamDecision<Gap | undefined> => {
     // Our own commit was applied, but its reply was lost.
     if (state.last >= missing.to && isSkipped(state, missing.to)) return { result: missing };
     const gap = gapOf(state, first);
-    if (gap?.from !== missing.from || !mayAct(state, timeoutMs, nowMs)) return { result: undefined };
-    const given = { from: gap.from, to: Math.min(gap.to, missing.to) };
-    return { result: given, fields: { ...skippingTo(state, given.to), ...NO_GAP, readyAt: nowMs } };
+    if (gap?.from !== missing.from || !mayCloseGap(state, timeoutMs, nowMs)) return { result: undefined };
+    const skippedRange = { from: gap.from, to: Math.min(gap.to, missing.to) };
+    return {
+      result: skippedRange,
+      fields: { ...skipToFields(state, skippedRange.to), ...NO_GAP, readyAt: nowMs },
+    };
   };
 }
 
 /** Records the repair attempt, so that the next sweep does not repeat it. */
-function markingRepair(missing: Gap) {
-  return ({ state, nowMs, first }: Looked): Decided<boolean> => {
+function decideRepairMark(missing: Gap) {
+  return ({ state, nowMs, first }: DecisionInput): StreamDecision<boolean> => {
     if (gapOf(state, first)?.from !== missing.from) return { result: false };
     return { result: true, fields: { repairedAt: nowMs } };
   };
 }
 
 /** Whether the gap is old enough to repair or skip, and any earlier repair has had time to arrive. */
-const mayAct = (state: StreamState, timeoutMs: number, nowMs: number): boolean =>
-  isOld(state, timeoutMs, nowMs) && (state.repairedAt === null || state.repairedAt + timeoutMs <= nowMs);
+const mayCloseGap = (state: StreamState, timeoutMs: number, nowMs: number): boolean =>
+  isGapTimedOut(state, timeoutMs, nowMs) &&
+  (state.repairedAt === null || state.repairedAt + timeoutMs <= nowMs);
 
 /** Whether the gap is as old as `timeoutMs`. Its age belongs to one value of `last`. */
-const isOld = (state: StreamState, timeoutMs: number, nowMs: number): boolean =>
+const isGapTimedOut = (state: StreamState, timeoutMs: number, nowMs: number): boolean =>
   state.waitingSince !== null && state.gapAt === state.last && state.waitingSince + timeoutMs <= nowMs;

@@ -16,13 +16,13 @@ export type HeldView = Readonly<{
   /** The next page to read so that `number` becomes known, at most `pageSize` messages. */
   pageAt(number: number, pageSize: number): Page;
   /** Adds the result of a page read. */
-  learned(page: Page, messages: readonly HeldMessage[]): void;
+  addPage(page: Page, messages: readonly HeldMessage[]): void;
   /** Applies this process's own commit. No number up to `last` is held afterward. */
   changed(create: readonly HeldMessage[], remove: readonly number[], last: number): void;
   /**
    * True if the messages found contradict the document's count, usually because they were read at different versions.
    */
-  disagrees(): boolean;
+  contradictsCount(): boolean;
   /** Bytes of content that are kept in memory. */
   bytes(): number;
 }>;
@@ -34,68 +34,70 @@ const FIRST_PAGE = 2;
 
 /** Creates an empty cache for this version of the document. */
 export function heldView(state: StreamState): HeldView {
-  const known = new Map<number, HeldMessage>();
+  const cached = new Map<number, HeldMessage>();
   /** The ranges that were read, including both ends. */
-  let looked: readonly (readonly [number, number])[] = [];
+  let readRanges: readonly (readonly [number, number])[] = [];
   /** The first number that may be held. */
   let start = state.last + (showsGap(state) ? 2 : 1);
-  let counted = state.held;
+  let expectedCount = state.held;
   let bytes = 0;
   let [nextFrom, nextLimit] = [start, FIRST_PAGE];
 
   const add = (message: HeldMessage): void => {
-    if (!known.has(message.number)) bytes += message.message.length;
-    known.set(message.number, message);
+    if (!cached.has(message.number)) bytes += message.message.length;
+    cached.set(message.number, message);
   };
   /** The first number from `number` on that the cache does not cover, or Infinity. */
-  const unknownFrom = (number: number): number => {
+  const firstUncoveredFrom = (number: number): number => {
     for (let next = Math.max(number, start); ; ) {
-      const range = looked.find(([first, last]) => first <= next && next <= last);
+      const range = readRanges.find(([first, last]) => first <= next && next <= last);
       if (range !== undefined) next = range[1] + 1;
-      else if (known.has(next)) next += 1;
+      else if (cached.has(next)) next += 1;
       else return next;
       if (next === Infinity) return next;
     }
   };
-  const isWhole = (): boolean => unknownFrom(start) === Infinity;
-  const isComplete = (): boolean => known.size >= counted || isWhole();
+  const coversAllNumbers = (): boolean => firstUncoveredFrom(start) === Infinity;
+  const isComplete = (): boolean => cached.size >= expectedCount || coversAllNumbers();
 
   return {
     at: (number) =>
-      known.get(number) ?? (isComplete() || unknownFrom(number) > number ? 'absent' : 'unknown'),
+      cached.get(number) ?? (isComplete() || firstUncoveredFrom(number) > number ? 'absent' : 'unknown'),
     first(number) {
-      const end = isComplete() ? Infinity : unknownFrom(number);
-      let found = Infinity;
-      for (const one of known.keys()) if (one >= number && one < end && one < found) found = one;
-      if (found !== Infinity) return found;
+      const end = isComplete() ? Infinity : firstUncoveredFrom(number);
+      let lowest = Infinity;
+      for (const heldNumber of cached.keys())
+        if (heldNumber >= number && heldNumber < end && heldNumber < lowest) lowest = heldNumber;
+      if (lowest !== Infinity) return lowest;
       return end === Infinity ? 'none' : 'unknown';
     },
     pageAt(number, pageSize) {
-      const page = { from: unknownFrom(number), limit: FIRST_PAGE };
+      const page = { from: firstUncoveredFrom(number), limit: FIRST_PAGE };
       // This page continues the previous page.
       if (page.from === nextFrom) page.limit = nextLimit;
       page.limit = Math.min(page.limit, pageSize);
       nextLimit = page.limit * 2;
       return page;
     },
-    learned(page, messages) {
+    addPage(page, messages) {
       for (const message of messages) add(message);
       const last = messages.length < page.limit ? Infinity : (messages.at(-1)?.number ?? Infinity);
-      looked = [...looked, [page.from, last]];
+      readRanges = [...readRanges, [page.from, last]];
       nextFrom = last + 1;
     },
     changed(create, remove, last) {
       const wasComplete = isComplete();
       for (const number of remove) {
-        bytes -= known.get(number)?.message.length ?? 0;
-        known.delete(number);
+        bytes -= cached.get(number)?.message.length ?? 0;
+        cached.delete(number);
       }
       for (const message of create) add(message);
-      counted += create.length - remove.length;
+      expectedCount += create.length - remove.length;
       start = Math.max(start, last + 1);
-      looked = wasComplete ? [[start, Infinity]] : looked.filter(([, end]) => end >= start);
+      readRanges = wasComplete ? [[start, Infinity]] : readRanges.filter(([, end]) => end >= start);
     },
-    disagrees: () => known.size > counted || (isWhole() && known.size !== counted),
+    contradictsCount: () =>
+      cached.size > expectedCount || (coversAllNumbers() && cached.size !== expectedCount),
     bytes: () => bytes,
   };
 }

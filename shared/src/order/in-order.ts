@@ -12,13 +12,13 @@ import type { Context, Handler, Middleware } from '../core/handler.ts';
 import { traitsOf } from '../core/traits.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
-import { leaseLost, refused, TransientError } from '../core/errors.ts';
+import { leaseLost, optionError, TransientError } from '../core/errors.ts';
 import { callable } from '../core/options.ts';
 import type { Message } from '../core/message.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
 import { streamAdmin, type StreamOperations } from './admin.ts';
 import { type StreamOptions, streamPolicy, type StreamPolicy, streamRef } from './options.ts';
-import { type Asks, type Permit, permits, type Permits } from './permits.ts';
+import { type PermitNeeded, type Permit, createPermits, type Permits } from './permits.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from './stream-store.ts';
 import { type StreamSweep, streamSweep } from './sweep.ts';
 import { type StreamWake, streamWake } from './wake.ts';
@@ -66,29 +66,29 @@ export function orderedDelivery(
   const policy = streamPolicy(store, options);
   const workers = streamWorkers(policy);
   /** Throws ConfigError if an inner middleware needs more time to start than the lease allows. */
-  const fitting = (handler: Handler): Handler => {
+  const checkHandlerFitsLease = (handler: Handler): Handler => {
     callable('handler', handler);
     rejectBatches(handler, 'in-order delivery');
-    const least = traitsOf(handler).leastTime;
-    if (least === undefined || least.milliseconds < policy.leaseMs) return handler;
+    const minimumTime = traitsOf(handler).minimumTime;
+    if (minimumTime === undefined || minimumTime.milliseconds < policy.leaseMs) return handler;
     const accepted =
-      `more than the inner middleware's ${least.option} (${least.milliseconds} ms), ` +
+      `more than the inner middleware's ${minimumTime.option} (${minimumTime.milliseconds} ms), ` +
       'because that middleware would never have enough time to start a message';
-    throw refused('lease', options.lease ?? `${policy.leaseMs}ms`, accepted);
+    throw optionError('lease', options.lease ?? `${policy.leaseMs}ms`, accepted);
   };
-  const stage =
+  const orderingMiddleware =
     (next: Handler): Handler =>
     async (message, context) => {
       const { sequence } = parseDeliveryOptions(message);
       if (sequence === undefined) return next(message, context);
       return workers.deliver(message, sequence, context, next);
     };
-  const [sweepWith, wakeWith] = [streamSweep(policy, workers.visit), streamWake(policy, workers.visit)];
+  const [createSweep, createWake] = [streamSweep(policy, workers.visit), streamWake(policy, workers.visit)];
   return {
     ...streamAdmin(policy, options.deadLetters !== undefined),
-    middleware: (next) => observeStage('in_order', stage(fitting(next))),
-    sweep: (handler) => sweepWith(fitting(handler)),
-    wake: (handler) => wakeWith(fitting(handler)),
+    middleware: (next) => observeStage('in_order', orderingMiddleware(checkHandlerFitsLease(next))),
+    sweep: (handler) => createSweep(checkHandlerFitsLease(handler)),
+    wake: (handler) => createWake(checkHandlerFitsLease(handler)),
     stop: workers.stop,
   };
 }
@@ -109,110 +109,119 @@ export type StreamWorkers = Readonly<{
 }>;
 
 /** A few kilobytes each: a document with a hundred hashes. */
-const MOST_IDLE = 1_000;
+const MAX_IDLE_WORKERS = 1_000;
 /**
  * The limit on all workers' cached messages. It excludes pending deliveries, which the subscriber limits, and each
  * stream's current page or batch.
  */
-const MOST_BYTES = 32_000_000;
+const MAX_CACHED_BYTES = 32_000_000;
 /** Cloud Run sends SIGKILL ten seconds after SIGTERM: https://cloud.google.com/run/docs/container-contract#instance-shutdown */
-const STOP_MS = 8_000;
+const STOP_TIMEOUT_MS = 8_000;
 
 export function streamWorkers(
   policy: StreamPolicy,
-  starting: Permits = permits(policy.clock),
+  startPermits: Permits = createPermits(policy.clock),
 ): StreamWorkers {
   const { clock } = policy;
   const busy = new Map<string, StreamWorker>();
   // In the order in which they became idle.
   const idle = new Map<string, StreamWorker>();
   /** Some outcomes are returned after their worker's loop has ended, so `stop` must wait for them separately. */
-  const unanswered = new Set<Promise<unknown>>();
+  const pendingOutcomes = new Set<Promise<unknown>>();
   /** The cached bytes of each worker that has any. */
-  const remembered = new Map<StreamWorker, number>();
+  const cachedBytesByWorker = new Map<StreamWorker, number>();
   let bytes = 0;
   let isStopping = false;
 
   function workerOf(ref: StreamRef): StreamWorker {
     const name = JSON.stringify([ref.consumer, ref.source, ref.key]);
-    const known = busy.get(name) ?? idle.get(name);
-    if (known !== undefined) return known;
-    const made: StreamWorker = streamWorker(policy, ref, starting, {
+    const existingWorker = busy.get(name) ?? idle.get(name);
+    if (existingWorker !== undefined) return existingWorker;
+    const newWorker: StreamWorker = streamWorker(policy, ref, startPermits, {
       onBusy() {
         idle.delete(name);
-        busy.set(name, made);
+        busy.set(name, newWorker);
       },
       onIdle() {
         busy.delete(name);
-        idle.set(name, made);
-        dropIdle();
+        idle.set(name, newWorker);
+        evictIdleWorkers();
       },
-      fits(now) {
-        remember(made, now);
-        dropIdle();
-        return bytes <= MOST_BYTES;
+      fits(cachedBytes) {
+        setCachedBytes(newWorker, cachedBytes);
+        evictIdleWorkers();
+        return bytes <= MAX_CACHED_BYTES;
       },
     });
-    return made;
+    return newWorker;
   }
 
-  function awaited<Answer>(answer: Promise<Answer>): Promise<Answer> {
-    const isGiven = (): void => void unanswered.delete(answer);
-    unanswered.add(answer);
-    answer.then(isGiven, isGiven);
-    return answer;
+  function trackPending<Answer>(pending: Promise<Answer>): Promise<Answer> {
+    const untrack = (): void => void pendingOutcomes.delete(pending);
+    pendingOutcomes.add(pending);
+    pending.then(untrack, untrack);
+    return pending;
   }
 
-  function dropIdle(): void {
+  function evictIdleWorkers(): void {
     for (const [name, worker] of idle) {
-      if (idle.size <= MOST_IDLE && bytes <= MOST_BYTES) return;
-      remember(worker, 0);
+      if (idle.size <= MAX_IDLE_WORKERS && bytes <= MAX_CACHED_BYTES) return;
+      setCachedBytes(worker, 0);
       idle.delete(name);
     }
   }
 
-  function remember(worker: StreamWorker, now: number): void {
-    bytes += now - (remembered.get(worker) ?? 0);
-    if (now === 0) remembered.delete(worker);
-    else remembered.set(worker, now);
+  function setCachedBytes(worker: StreamWorker, cachedBytes: number): void {
+    bytes += cachedBytes - (cachedBytesByWorker.get(worker) ?? 0);
+    if (cachedBytes === 0) cachedBytesByWorker.delete(worker);
+    else cachedBytesByWorker.set(worker, cachedBytes);
   }
 
   return {
     deliver(message, { number, key, epoch }, context, next) {
       const ref = streamRef(policy, context.consumer, context.source, key);
       const arrival = { key, number, hash: contentHash(message), epoch };
-      const once = (permit: Permit): Promise<Outcome | Asks> =>
+      const tryWithPermit = (permit: Permit): Promise<Outcome | PermitNeeded> =>
         new Promise((resolve) => {
           const worker = workerOf(ref);
           if (isStopping) void worker.stop();
           worker.deliver(delivery({ context, next, clock, permit }, arrival, message, resolve));
         });
-      return awaited(starting.asking(context, once).then((outcome) => outcome ?? LATE));
+      return trackPending(
+        startPermits
+          .runWithPermit(context, tryWithPermit)
+          .then((outcome) => outcome ?? PERMIT_TIMEOUT_OUTCOME),
+      );
     },
     visit(ref, context, next, beganAt) {
       const total = { taken: false, drained: 0 };
-      const once = (permit: Permit): Promise<Visited | Asks> =>
+      const tryWithPermit = (permit: Permit): Promise<Visited | PermitNeeded> =>
         new Promise((resolve, reject) => {
           const end = ({ taken, drained, asks }: VisitEnd): void => {
             total.taken ||= taken;
             total.drained += drained;
             resolve(asks === undefined ? total : { asks });
           };
-          const isTaken =
+          const isAccepted =
             !isStopping && workerOf(ref).visit(visit({ context, next, clock, permit, beganAt }, end, reject));
-          if (!isTaken) resolve(total);
+          if (!isAccepted) resolve(total);
         });
-      return awaited(starting.asking(context, once, beganAt).then((visited) => visited ?? total));
+      return trackPending(
+        startPermits.runWithPermit(context, tryWithPermit, beganAt).then((visited) => visited ?? total),
+      );
     },
     async stop() {
       isStopping = true;
-      starting.stop();
-      const late = (): Error =>
-        new TransientError('TIMED_OUT', `Could not release every stream within ${STOP_MS} ms.`);
-      const all = [...busy.values()].map((one) => one.stop());
-      await withTimeLimit(clock, STOP_MS, () => Promise.allSettled([...all, ...unanswered]), late).catch(
-        () => undefined,
-      );
+      startPermits.stop();
+      const timeoutError = (): Error =>
+        new TransientError('TIMED_OUT', `Could not release every stream within ${STOP_TIMEOUT_MS} ms.`);
+      const workerStops = [...busy.values()].map((busyWorker) => busyWorker.stop());
+      await withTimeLimit(
+        clock,
+        STOP_TIMEOUT_MS,
+        () => Promise.allSettled([...workerStops, ...pendingOutcomes]),
+        timeoutError,
+      ).catch(() => undefined);
     },
     size: () => busy.size + idle.size,
     busy: () => busy.size,
@@ -220,6 +229,6 @@ export function streamWorkers(
   };
 }
 
-const LATE: Outcome = retry(
+const PERMIT_TIMEOUT_OUTCOME: Outcome = retry(
   leaseLost('The delivery timed out while it waited for other ordered messages to finish.'),
 );

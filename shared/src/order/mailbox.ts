@@ -11,7 +11,7 @@ import { leaseLost } from '../core/errors.ts';
 import type { Context, Handler, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
-import type { Asks, Permit } from './permits.ts';
+import type { PermitNeeded, Permit } from './permits.ts';
 import type { StoredForm } from './stored-form.ts';
 import type { StreamRef } from './stream-store.ts';
 
@@ -39,8 +39,8 @@ export type Delivery = Host &
     context: Context;
     /** Monotonic. */
     arrivedAt: number;
-    /** With `Asks`, the delivery returns to the worker when it has the permit. */
-    answer(outcome: Outcome | Asks): void;
+    /** With `PermitNeeded`, the delivery returns to the worker when it has the permit. */
+    answer(outcome: Outcome | PermitNeeded): void;
     /**
      * Stores a final outcome but keeps the delivery pending as a host. At the deadline, its timer returns this outcome.
      */
@@ -50,8 +50,8 @@ export type Delivery = Host &
     form(): StoredForm | undefined;
     encoded(form: StoredForm): void;
     /** Whether a batch has been started without it while it waited. */
-    wasPassedOver(): boolean;
-    passOver(): void;
+    missedBatch(): boolean;
+    markMissedBatch(): void;
   }>;
 
 /** With `asks`, the visit returns to the worker when it has the permit. */
@@ -59,7 +59,7 @@ export type VisitEnd = Visited & Readonly<{ asks: Permit | undefined }>;
 
 export type Visit = Host & Readonly<{ answer(end: VisitEnd): void; refuse(error: unknown): void }>;
 
-type Parts<Of> = Readonly<{
+type HostOptions<Of> = Readonly<{
   context: Of;
   next: Handler;
   clock: Clock;
@@ -69,20 +69,20 @@ type Parts<Of> = Readonly<{
 
 /** `settle` is called once. */
 export function delivery(
-  parts: Parts<Context>,
+  options: HostOptions<Context>,
   arrival: Arrival,
   message: Message,
-  settle: (outcome: Outcome | Asks) => void,
+  settle: (outcome: Outcome | PermitNeeded) => void,
 ): Delivery {
-  const { context, clock } = parts;
+  const { context, clock } = options;
   const { signal } = context;
-  let isAnswered = false;
+  let isSettled = false;
   let kept: Outcome | undefined;
   let form: StoredForm | undefined;
   let isPassedOver = false;
-  const answer = (outcome: Outcome | Asks): void => {
-    if (isAnswered) return;
-    isAnswered = true;
+  const answer = (outcome: Outcome | PermitNeeded): void => {
+    if (isSettled) return;
+    isSettled = true;
     cancel();
     signal.removeEventListener('abort', expire);
     settle(outcome);
@@ -94,8 +94,8 @@ export function delivery(
   // An already aborted signal fires no event.
   if (signal.aborted) expire();
   return {
-    ...hostParts(parts),
-    isOver: () => isAnswered || signal.aborted || clock.monotonic() >= context.deadline,
+    ...hostFields(options),
+    isOver: () => isSettled || signal.aborted || clock.monotonic() >= context.deadline,
     arrival,
     message,
     context,
@@ -105,35 +105,41 @@ export function delivery(
     kept: () => kept,
     form: () => form,
     encoded: (stored) => void (form = stored),
-    wasPassedOver: () => isPassedOver,
-    passOver: () => void (isPassedOver = true),
+    missedBatch: () => isPassedOver,
+    markMissedBatch: () => void (isPassedOver = true),
   };
 }
 
 export function visit(
-  parts: Parts<VisitContext>,
+  options: HostOptions<VisitContext>,
   answer: (end: VisitEnd) => void,
-  refuse: (error: unknown) => void,
+  onError: (error: unknown) => void,
 ): Visit {
-  const { context, clock } = parts;
+  const { context, clock } = options;
   // A commit of unknown outcome may be recognized after the visit ends, and its batch still uses this host.
-  let isAnswered = false;
+  let isSettled = false;
   return {
-    ...hostParts(parts),
-    isOver: () => isAnswered || context.signal.aborted || clock.monotonic() >= context.deadline,
+    ...hostFields(options),
+    isOver: () => isSettled || context.signal.aborted || clock.monotonic() >= context.deadline,
     context,
     answer(end) {
-      isAnswered = true;
+      isSettled = true;
       answer(end);
     },
     refuse(error) {
-      isAnswered = true;
-      refuse(error);
+      isSettled = true;
+      onError(error);
     },
   };
 }
 
-function hostParts({ context, next, clock, permit, beganAt = clock.monotonic() }: Parts<VisitContext>) {
+function hostFields({
+  context,
+  next,
+  clock,
+  permit,
+  beganAt = clock.monotonic(),
+}: HostOptions<VisitContext>) {
   return {
     next,
     permit,

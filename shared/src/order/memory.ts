@@ -4,7 +4,7 @@
  * A transaction takes no lock. It reruns if another commit came between its reads and its own commit, so a stalled
  * transaction never blocks the stream.
  */
-import { checkOptions, clock as aClock, whole } from '../core/options.ts';
+import { checkOptions, clock as aClock, integer } from '../core/options.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { storeUnavailable } from '../core/errors.ts';
 import { applyPatch, type StreamState } from './stream-state.ts';
@@ -45,7 +45,7 @@ export type MemoryStreamsOptions = Readonly<{
 type Entry = Readonly<{ ref: StreamRef; state: StreamState; version: number }>;
 
 /** Each rerun means that another commit succeeded, so only endless work reaches this limit. */
-const MOST_REPEATS = 1_000;
+const MAX_TRANSACTION_ATTEMPTS = 1_000;
 
 /**
  * Creates an in-memory store for `orderedDelivery`. Throws ConfigError `INVALID_OPTION` for an invalid option.
@@ -54,10 +54,10 @@ const MOST_REPEATS = 1_000;
  * const store = memoryStreams({ clock: systemClock() });
  */
 export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams {
-  checkOptions<MemoryStreamsOptions>(options, { clock: aClock, maxHeldBytes: whole(1) });
+  checkOptions<MemoryStreamsOptions>(options, { clock: aClock, maxHeldBytes: integer(1) });
   const { clock = systemClock(), maxHeldBytes = 1_000_000 } = options;
   const entries = new Map<string, Entry>();
-  const heldBy = new Map<string, Map<number, HeldMessage>>();
+  const heldByStream = new Map<string, Map<number, HeldMessage>>();
   // Versions are commit times in microseconds, made strictly increasing.
   let lastVersion = 0;
 
@@ -71,7 +71,7 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
     nowMs: clock.now(),
   });
   const heldFrom = (ref: StreamRef, from: number, limit: number): readonly HeldMessage[] =>
-    [...(heldBy.get(idOf(ref))?.values() ?? [])]
+    [...(heldByStream.get(idOf(ref))?.values() ?? [])]
       .filter(({ number }) => number >= from)
       .toSorted((left, right) => left.number - right.number)
       .slice(0, limit);
@@ -80,32 +80,32 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
   const apply = (ref: StreamRef, base: StreamState, change: StreamChange): string | undefined => {
     const { patch, create = [], remove = [] } = change;
     const id = idOf(ref);
-    const held = heldBy.get(id) ?? new Map<number, HeldMessage>();
+    const held = heldByStream.get(id) ?? new Map<number, HeldMessage>();
     if (create.some(({ number }) => held.has(number))) return undefined;
     for (const number of remove) held.delete(number);
-    for (const one of create) held.set(one.number, one);
-    heldBy.set(id, held);
+    for (const message of create) held.set(message.number, message);
+    heldByStream.set(id, held);
     lastVersion = Math.max(Math.ceil(clock.now() * 1_000), lastVersion + 1);
     const state = applyPatch(entries.get(id)?.state ?? base, patch, clock.now());
     entries.set(id, { ref, state, version: lastVersion });
     return String(lastVersion);
   };
 
-  const listed = (consumer: string, { state, forMs = 0, limit, after = '' }: StreamQuery): StreamPage => {
+  const listPage = (consumer: string, { state, forMs = 0, limit, after = '' }: StreamQuery): StreamPage => {
     const nowMs = clock.now();
-    const found = [...entries.entries()].flatMap(([id, entry]) => {
-      const since = entry.ref.consumer === consumer ? sinceWhen(state, entry.state) : null;
+    const matches = [...entries.entries()].flatMap(([id, entry]) => {
+      const since = entry.ref.consumer === consumer ? enteredStateAt(state, entry.state) : null;
       if (since === null || since > nowMs - forMs) return [];
       return { ...entry, at: `${since.toFixed(3).padStart(20, '0')} ${id}` };
     });
-    const rest = found
+    const remaining = matches
       .filter(({ at }) => at > after)
       .toSorted((left, right) => (left.at < right.at ? -1 : 1));
-    const streams = rest.slice(0, limit).map((entry): ListedStream => {
+    const streams = remaining.slice(0, limit).map((entry): ListedStream => {
       return { ref: entry.ref, state: entry.state, version: String(entry.version), nowMs };
     });
-    const end = rest[limit - 1]?.at;
-    return { streams, ...(end !== undefined && rest.length > limit && { next: end }) };
+    const end = remaining[limit - 1]?.at;
+    return { streams, ...(end !== undefined && remaining.length > limit && { next: end }) };
   };
 
   return {
@@ -122,27 +122,28 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
       return apply(ref, state, { patch, create }) !== undefined;
     },
     async transact(ref, work) {
-      for (let repeats = 0; repeats < MOST_REPEATS; repeats += 1) {
+      for (let attempt = 0; attempt < MAX_TRANSACTION_ATTEMPTS; attempt += 1) {
         const version = versionOf(ref);
-        let last: Readonly<{ state: StreamState; change: StreamChange }> | undefined;
+        let pendingCommit: Readonly<{ state: StreamState; change: StreamChange }> | undefined;
         const transaction: StreamTransaction = {
           read: async () => documentOf(ref),
           held: async (from, limit) => heldFrom(ref, from, limit),
           commit(state, change) {
-            last = { state, change };
+            pendingCommit = { state, change };
           },
         };
         const result = await work(transaction);
         // Held messages never change without the document, so its version covers every read.
         if (versionOf(ref) !== version) continue;
-        const applied = last === undefined || apply(ref, last.state, last.change) !== undefined;
+        const applied =
+          pendingCommit === undefined || apply(ref, pendingCommit.state, pendingCommit.change) !== undefined;
         return { applied, result };
       }
-      throw storeUnavailable(`The transaction conflicted with ${MOST_REPEATS} other commits.`);
+      throw storeUnavailable(`The transaction conflicted with ${MAX_TRANSACTION_ATTEMPTS} other commits.`);
     },
-    list: async (consumer, query) => listed(consumer, query),
-    count: async (consumer, state) => listed(consumer, { state, limit: Infinity }).streams.length,
-    countHeld: async (ref) => heldBy.get(idOf(ref))?.size ?? 0,
+    list: async (consumer, query) => listPage(consumer, query),
+    count: async (consumer, state) => listPage(consumer, { state, limit: Infinity }).streams.length,
+    countHeld: async (ref) => heldByStream.get(idOf(ref))?.size ?? 0,
     heldNumbers: (ref) => heldFrom(ref, 0, Infinity).map(({ number }) => number),
     stateOf: (ref) => entries.get(idOf(ref))?.state,
   };
@@ -150,9 +151,9 @@ export function memoryStreams(options: MemoryStreamsOptions = {}): MemoryStreams
 
 const idOf = ({ consumer, source, key }: StreamRef): string => JSON.stringify([consumer, source, key]);
 
-/** Returns when the stream entered the `wanted` state, or null if it is in another state. */
-function sinceWhen(wanted: ListedState, state: StreamState): number | null {
-  switch (wanted) {
+/** Returns when the stream entered the `listedState` state, or null if it is in another state. */
+function enteredStateAt(listedState: ListedState, state: StreamState): number | null {
+  switch (listedState) {
     case 'any':
       return 0;
     case 'due':

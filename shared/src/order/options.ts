@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import {
   callable,
@@ -18,10 +18,10 @@ import {
   port,
   RETRY_SHAPE,
   type RetryPauses,
-  retryPauses,
+  resolveBackoff,
   type Shape,
   objectOf,
-  whole,
+  integer,
 } from '../core/options.ts';
 import type { GapRepair } from '../outbox/gap-repair.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
@@ -160,12 +160,12 @@ export type StreamPolicy = Readonly<{
   newId: () => string;
 }>;
 
-const METHODS = ['read', 'held', 'commit', 'transact', 'list', 'count', 'countHeld'] as const;
+const STORE_METHODS = ['read', 'held', 'commit', 'transact', 'list', 'count', 'countHeld'] as const;
 
-const beginning: Check = (path, value) => {
-  if (typeof value === 'number') whole(1)(path, value);
+const checkStart: Check = (path, value) => {
+  if (typeof value === 'number') integer(1)(path, value);
   else if (typeof propertyOf(value, 'read') !== 'function') {
-    throw refused(
+    throw optionError(
       path,
       value,
       'an integer of 1 or more, or a counter such as firestoreCounterStart(firestore)',
@@ -173,13 +173,13 @@ const beginning: Check = (path, value) => {
   }
 };
 
-const SHAPE: Shape<Required<StreamOptions>> = {
+const OPTIONS_SHAPE: Shape<Required<StreamOptions>> = {
   clock: aClock,
   streamScope: oneOf('source', 'consumer'),
   lease: durationFrom('1s'),
-  start: beginning,
-  maxAhead: whole(1),
-  retry: objectOf<Required<RetryOptions>>({ ...RETRY_SHAPE, maxAttempts: whole(1) }),
+  start: checkStart,
+  maxAhead: integer(1),
+  retry: objectOf<Required<RetryOptions>>({ ...RETRY_SHAPE, maxAttempts: integer(1) }),
   onPoison: oneOf('block', 'skip'),
   onGap: oneOf('wait', 'skip'),
   gap: objectOf<Required<GapOptions>>({
@@ -188,7 +188,7 @@ const SHAPE: Shape<Required<StreamOptions>> = {
   }),
   onUnknownStale: oneOf('deadLetter', 'ack'),
   fastHold: flag,
-  pageSize: whole(1),
+  pageSize: integer(1),
   payloads: somePayloads,
   deadLetters: callable,
   wake: callable,
@@ -197,8 +197,8 @@ const SHAPE: Shape<Required<StreamOptions>> = {
 
 /** Throws ConfigError `INVALID_OPTION` for an invalid store or option. */
 export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOptions = {}): StreamPolicy {
-  port(METHODS, 'a stream store, for example firestoreStreams(firestore)')('store', store);
-  checkOptions<StreamOptions>(options, SHAPE);
+  port(STORE_METHODS, 'a stream store, for example firestoreStreams(firestore)')('store', store);
+  checkOptions<StreamOptions>(options, OPTIONS_SHAPE);
   const {
     clock = systemClock(),
     streamScope = 'source',
@@ -217,18 +217,18 @@ export function streamPolicy(store: StreamStore & StreamAdmin, options: StreamOp
     wake = (): void => undefined,
     newId = randomUUID,
   } = options;
-  const { maxAttempts = 10, ...pauses } = retry;
+  const { maxAttempts = 10, ...backoff } = retry;
   const { timeout = '5m', repair } = gap;
-  const { minMs: retryMinMs, maxMs: retryMaxMs } = retryPauses(pauses, '1s', '60s');
+  const { minMs: retryMinMs, maxMs: retryMaxMs } = resolveBackoff(backoff, '1s', '60s');
   if (onPoison === 'skip' && deadLetters === undefined) {
-    throw refused(
+    throw optionError(
       'onPoison',
       onPoison,
       '"block", unless you also pass deadLetters to publish the skipped messages',
     );
   }
   if (fastHold && store.hold === undefined) {
-    throw refused(
+    throw optionError(
       'fastHold',
       fastHold,
       'false, unless the store has a hold method, as firestoreStreams does',

@@ -20,9 +20,9 @@ import type { SweepContext } from '../core/handler.ts';
 export type Permit = 'open' | 'turn' | 'alone';
 
 /** A request to leave the worker and return with this permit. */
-export type Asks = Readonly<{ asks: Permit }>;
+export type PermitNeeded = Readonly<{ asks: Permit }>;
 
-type InTime = Pick<SweepContext, 'deadline' | 'signal'>;
+type WaitLimits = Pick<SweepContext, 'deadline' | 'signal'>;
 
 export type Permits = Readonly<{
   /**
@@ -40,111 +40,114 @@ export type Permits = Readonly<{
    * A suspect gets its permit only in the first half of the time from `beganAt` (monotonic, default now) to the
    * deadline. After that, a healthy handler could time out and lose its last attempt.
    */
-  asking<Result extends object>(
-    context: InTime,
-    run: (permit: Permit) => Promise<Result | Asks>,
+  runWithPermit<Result extends object>(
+    context: WaitLimits,
+    run: (permit: Permit) => Promise<Result | PermitNeeded>,
     beganAt?: number,
   ): Promise<Result | undefined>;
   /** Ends all waits. */
   stop(): void;
 }>;
 
-export function permits(clock: Clock): Permits {
+export function createPermits(clock: Clock): Permits {
   const stopping = new AbortController();
   const running = new Set<object>();
-  const looks = new Set<() => void>();
+  const waiters = new Set<() => void>();
   /** The tail of the queue for `turn` and `alone` permits. */
-  let last = Promise.resolve();
-  let isClosed = false;
+  let queueTail = Promise.resolve();
+  let isExclusive = false;
   /** No message may run alone before this time. */
   let openUntil = 0;
 
-  /** Resolves as soon as `holds` returns true. */
-  const until = (holds: () => boolean): Promise<void> =>
+  /** Resolves as soon as `condition` returns true. */
+  const waitUntil = (condition: () => boolean): Promise<void> =>
     new Promise((resolve) => {
-      const look = (): void => {
-        if (!holds()) return;
-        looks.delete(look);
+      const checkCondition = (): void => {
+        if (!condition()) return;
+        waiters.delete(checkCondition);
         resolve();
       };
-      looks.add(look);
-      look();
+      waiters.add(checkCondition);
+      checkCondition();
     });
-  const changed = (): void => {
-    for (const look of looks) look();
+  const notifyWaiters = (): void => {
+    for (const checkCondition of waiters) checkCondition();
   };
-  const isOpen = (): boolean => !isClosed;
-  const isQuiet = (): boolean => running.size === 0;
+  const isOpen = (): boolean => !isExclusive;
+  const isIdle = (): boolean => running.size === 0;
 
   /** Returns a function that releases the permit, or undefined after a timeout. */
-  async function enter(permit: Permit, { deadline, signal }: InTime): Promise<(() => void) | undefined> {
-    const isOver = AbortSignal.any([signal, stopping.signal]);
-    const left = (): number => deadline - clock.monotonic();
-    const comes = async (what: Promise<void>): Promise<boolean> =>
+  async function acquire(
+    permit: Permit,
+    { deadline, signal }: WaitLimits,
+  ): Promise<(() => void) | undefined> {
+    const abortSignal = AbortSignal.any([signal, stopping.signal]);
+    const remainingMs = (): number => deadline - clock.monotonic();
+    const resolvesInTime = async (pending: Promise<void>): Promise<boolean> =>
       (await inTime(
         clock,
-        left(),
-        isOver,
-        what.then(() => true),
+        remainingMs(),
+        abortSignal,
+        pending.then(() => true),
       )) === true;
-    if (permit === 'open') return (await comes(until(isOpen))) ? () => undefined : undefined;
-    if (left() <= 0) return undefined;
+    if (permit === 'open') return (await resolvesInTime(waitUntil(isOpen))) ? () => undefined : undefined;
+    if (remainingMs() <= 0) return undefined;
 
-    const before = last;
+    const previousInQueue = queueTail;
     const { promise, resolve: leave } = Promise.withResolvers<void>();
-    last = promise;
-    if (!(await comes(before))) {
-      void before.then(leave);
+    queueTail = promise;
+    if (!(await resolvesInTime(previousInQueue))) {
+      void previousInQueue.then(leave);
       return undefined;
     }
     if (permit === 'turn') return leave;
-    const rest = openUntil - clock.monotonic();
-    if (rest > 0) await sleep(clock, Math.min(rest, left()), isOver);
-    if (isOver.aborted || left() <= 0) {
+    const cooldownMs = openUntil - clock.monotonic();
+    if (cooldownMs > 0) await sleep(clock, Math.min(cooldownMs, remainingMs()), abortSignal);
+    if (abortSignal.aborted || remainingMs() <= 0) {
       leave();
       return undefined;
     }
-    const closedAt = clock.monotonic();
-    isClosed = true;
-    const open = (): void => {
-      isClosed = false;
-      openUntil = 2 * clock.monotonic() - closedAt;
+    const exclusiveSince = clock.monotonic();
+    isExclusive = true;
+    const endExclusive = (): void => {
+      isExclusive = false;
+      openUntil = 2 * clock.monotonic() - exclusiveSince;
       leave();
-      changed();
+      notifyWaiters();
     };
     // The delivery may be settled while its handler is still running.
-    if (await comes(until(isQuiet))) return () => void until(isQuiet).then(open);
-    open();
+    if (await resolvesInTime(waitUntil(isIdle))) return () => void waitUntil(isIdle).then(endExclusive);
+    endExclusive();
     return undefined;
   }
 
   return {
     mayStart(worker, hasAlone) {
-      if (isClosed && !hasAlone()) return false;
+      if (isExclusive && !hasAlone()) return false;
       running.add(worker);
       return true;
     },
     ended(worker) {
       running.delete(worker);
-      changed();
+      notifyWaiters();
     },
     async opened(milliseconds) {
-      await inTime(clock, milliseconds, stopping.signal, until(isOpen));
+      await inTime(clock, milliseconds, stopping.signal, waitUntil(isOpen));
     },
-    async asking<Result extends object>(
-      context: InTime,
-      run: (permit: Permit) => Promise<Result | Asks>,
+    async runWithPermit<Result extends object>(
+      context: WaitLimits,
+      run: (permit: Permit) => Promise<Result | PermitNeeded>,
       beganAt = clock.monotonic(),
     ) {
       const firstHalf = { signal: context.signal, deadline: (beganAt + context.deadline) / 2 };
       let permit: Permit = 'open';
-      let leave: (() => void) | undefined;
+      let release: (() => void) | undefined;
       for (;;) {
-        const result: Result | Asks = await run(permit).finally(leave);
+        const result: Result | PermitNeeded = await run(permit).finally(release);
         if (!('asks' in result)) return result;
         permit = result.asks;
-        leave = await enter(permit, permit === 'open' ? context : firstHalf);
-        if (leave === undefined) return undefined;
+        release = await acquire(permit, permit === 'open' ? context : firstHalf);
+        if (release === undefined) return undefined;
       }
     },
     stop: () => stopping.abort(),

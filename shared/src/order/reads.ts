@@ -3,46 +3,46 @@
  */
 import { TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
-import type { Need } from './draft.ts';
+import type { PlanPrerequisite } from './draft.ts';
 import { leftoverNumbers } from './fast-hold.ts';
 import type { HeldView, Page } from './held-view.ts';
 import type { StreamPolicy } from './options.ts';
-import { freshStream, openingStream, type StreamState } from './stream-state.ts';
+import { newStreamState, newStreamStateAtCounter, type StreamState } from './stream-state.ts';
 import type { HeldMessage, StreamRef, StreamTransaction } from './stream-store.ts';
 
 /** The reads of one attempt. `assertOpen` throws if the attempt has been abandoned. */
-export type Access = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ assertOpen(): void }>;
+export type StreamReads = Pick<StreamTransaction, 'read' | 'held'> & Readonly<{ assertOpen(): void }>;
 
 /** The lowest numbers: leftovers that the stream has passed come first. */
-export const PASSED: Page = { from: 0, limit: 50 };
+export const LOWEST_NUMBERS_PAGE: Page = { from: 0, limit: 50 };
 
 /** Returns the leftovers in these pages. If there are any, the view learns nothing. */
-export async function look(
-  access: Access,
+export async function loadHeldPages(
+  access: StreamReads,
   { state, view }: Readonly<{ state: StreamState; view: HeldView }>,
   pages: readonly Page[],
 ): Promise<readonly number[]> {
-  const found = await readPages(access, pages);
-  const leftovers = leftoverNumbers(state, found.flat());
+  const pageResults = await readPages(access, pages);
+  const leftovers = leftoverNumbers(state, pageResults.flat());
   if (leftovers.length === 0)
-    for (const [index, page] of pages.entries()) view.learned(page, found[index] ?? []);
+    for (const [index, page] of pages.entries()) view.addPage(page, pageResults[index] ?? []);
   return leftovers;
 }
 
 /** Looks up each number separately, because they may not be consecutive. */
-export const lookFor = (numbers: readonly number[]): Need => ({
+export const needHeldNumbers = (numbers: readonly number[]): PlanPrerequisite => ({
   kind: 'look',
   pages: numbers.map((from) => ({ from, limit: 1 })),
 });
 
-async function readPages(access: Access, pages: readonly Page[]): Promise<(readonly HeldMessage[])[]> {
-  const found = await Promise.all(pages.map(({ from, limit }) => access.held(from, limit)));
+async function readPages(access: StreamReads, pages: readonly Page[]): Promise<(readonly HeldMessage[])[]> {
+  const pageResults = await Promise.all(pages.map(({ from, limit }) => access.held(from, limit)));
   access.assertOpen();
-  return found;
+  return pageResults;
 }
 
 export const findLeftovers = async (
-  access: Access,
+  access: StreamReads,
   state: StreamState,
   pages: readonly Page[],
 ): Promise<readonly number[]> => leftoverNumbers(state, (await readPages(access, pages)).flat());
@@ -53,9 +53,12 @@ export async function removePassedLeftovers(
   { ref, state, version }: Readonly<{ ref: StreamRef; state: StreamState; version: string }>,
 ): Promise<void> {
   // Leftovers are rare and messages can be large, so one message is read first.
-  const [lowest] = await store.held(ref, PASSED.from, 1);
+  const [lowest] = await store.held(ref, LOWEST_NUMBERS_PAGE.from, 1);
   if (lowest === undefined || leftoverNumbers(state, [lowest]).length === 0) return;
-  const remove = leftoverNumbers(state, await store.held(ref, PASSED.from, PASSED.limit));
+  const remove = leftoverNumbers(
+    state,
+    await store.held(ref, LOWEST_NUMBERS_PAGE.from, LOWEST_NUMBERS_PAGE.limit),
+  );
   const patch = { commit: newId(), held: Math.max(0, state.held - remove.length) };
   await store.commit(ref, { version, state }, { patch, remove });
 }
@@ -64,20 +67,20 @@ export async function removePassedLeftovers(
  * Returns the initial state of a new stream. It writes nothing, so after a crash the next delivery reads the counter
  * again. Rejects with TransientError `COUNTER_MISSING` if the stream should start at a counter that does not exist.
  */
-export async function firstState(
+export async function initialStreamState(
   { start, counter, maxAhead }: StreamPolicy,
   { key }: StreamRef,
 ): Promise<StreamState> {
-  if (counter === undefined) return freshStream(start);
-  const found = await counter.read(key);
-  if (found !== undefined) return openingStream(found, maxAhead);
+  if (counter === undefined) return newStreamState(start);
+  const counterValue = await counter.read(key);
+  if (counterValue !== undefined) return newStreamStateAtCounter(counterValue, maxAhead);
   throw new TransientError(
     'COUNTER_MISSING',
     `Cannot start the stream, because sequenceKey ${identifierHash(key)} has no counter. Check the counter collection and scope, or set the start to a number.`,
   );
 }
 
-export const contradiction = (ref: StreamRef): TransientError =>
+export const heldCountMismatchError = (ref: StreamRef): TransientError =>
   new TransientError(
     'UNREADABLE_STATE',
     `The held messages of stream ${identifierHash(ref.key)} do not match the count in its document. Another program has changed them.`,

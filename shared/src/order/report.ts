@@ -1,12 +1,12 @@
 /** Reports a stream's events as log lines, metrics and wake-up requests. */
 import { codeOf, stackOf, textOf } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
-import { STALLED_AFTER_FAILURES, STALLED_AFTER_MS, stalled } from '../core/stall.ts';
+import { STALLED_AFTER_FAILURES, STALLED_AFTER_MS, stallFields } from '../core/stall.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { errorType } from '../telemetry/spans.ts';
-import type { Verdict } from './failure.ts';
+import type { RetryDecision } from './failure.ts';
 import type { StreamPolicy } from './options.ts';
-import type { Complete } from './plan.ts';
+import type { CompletePlan } from './plan.ts';
 import type { StreamRef } from './stream-store.ts';
 
 type Logging = Pick<Context, 'log'>;
@@ -23,7 +23,7 @@ export function reportEvents(
   { onPoison }: Pick<StreamPolicy, 'onPoison'>,
   logging: Logging,
   ref: StreamRef,
-  { ended, takesOver, missing, unknownStale }: Complete['events'],
+  { ended, takesOver, missing, unknownStale }: CompletePlan['events'],
 ): void {
   if (takesOver) reportTakeover(ref);
   if (missing !== undefined) reportGap(logging, ref, missing);
@@ -41,19 +41,19 @@ export function reportEvents(
 const STALLED_AFTER_ATTEMPTS = 10;
 
 /** A stream acknowledges the messages that it holds, so no backlog shows that it has stopped. */
-const isStalled = ({ attempts, uncounted, failure }: Verdict): boolean =>
+const isStalled = ({ attempts, uncounted, failure }: RetryDecision): boolean =>
   uncounted >= STALLED_AFTER_FAILURES ||
   attempts >= STALLED_AFTER_ATTEMPTS ||
   failure.afterMs > STALLED_AFTER_MS;
 
 /** Each failure is logged as an error, because all later messages wait for this one. */
-function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: Verdict): void {
+function reportFailure({ log }: Logging, ref: StreamRef, sequence: number, verdict: RetryDecision): void {
   const { attempts, uncounted, pauseMs, failure } = verdict;
   const { error } = failure;
   count('nextFailures', { [ATTR.consumer]: ref.consumer, [ATTR.reason]: errorType(error) });
   const stack = stackOf(error);
   log.error('An ordered message failed. Its stream waits for the retry.', {
-    ...(isStalled(verdict) && stalled('stream')),
+    ...(isStalled(verdict) && stallFields('stream')),
     ...logFieldsOf(ref),
     sequence,
     attempts,

@@ -22,10 +22,10 @@ import type { HeldMessage, StreamRef } from './stream-store.ts';
 export type StoredForm = HeldMessage | 'tooLarge';
 
 /** Ten years, like the longest delay. A stream may stay blocked for a long time, and every payload needs an expiry. */
-const KEPT_MS = 315_360_000_000;
+const PAYLOAD_RETENTION_MS = 315_360_000_000;
 
 /** Rejects with TransientError `STORE_UNAVAILABLE` if the payload store is unavailable. */
-export async function storedForm(
+export async function toStoredForm(
   { store, payloads }: Pick<StreamPolicy, 'store' | 'payloads'>,
   ref: StreamRef,
   identity: Readonly<{ number: number; hash: string }>,
@@ -39,7 +39,7 @@ export async function storedForm(
   if (payloads === undefined) return 'tooLarge';
   // Redeliveries of one message share their content, two publishes do not.
   const owner = hashOf('stream', ref.consumer, ref.source, ref.key, String(number), message.id);
-  const payload = await payloads.put(owner, content, context.now() + KEPT_MS);
+  const payload = await payloads.put(owner, content, context.now() + PAYLOAD_RETENTION_MS);
   return { ...form, message: new Uint8Array(), payload };
 }
 
@@ -47,7 +47,10 @@ export async function storedForm(
  * Returns the held message. Rejects with PermanentError if its content is missing or unreadable, or if it needs a
  * payload store and there is none. Rejects with TransientError if the payload store is unavailable.
  */
-export async function load(payloads: StreamPolicy['payloads'], held: HeldMessage): Promise<Message> {
+export async function loadHeldMessage(
+  payloads: StreamPolicy['payloads'],
+  held: HeldMessage,
+): Promise<Message> {
   return decodeMessage(await contentOf(payloads, held));
 }
 
@@ -61,7 +64,7 @@ async function contentOf(payloads: StreamPolicy['payloads'], held: HeldMessage):
 }
 
 /** Releases the payloads of messages that are no longer held. After a failure, the payload stays until it expires. */
-export async function discard(
+export async function releasePayloads(
   payloads: StreamPolicy['payloads'],
   { log }: Pick<Context, 'log'>,
   messages: readonly HeldMessage[],
@@ -82,7 +85,7 @@ export async function discard(
   }
 }
 
-const LEFT_OUT: ReadonlySet<string> = new Set([
+const UNHASHED_ATTRIBUTES: ReadonlySet<string> = new Set([
   ATTRIBUTE.dedupId,
   ATTRIBUTE.sequence,
   ATTRIBUTE.sequenceKey,
@@ -114,7 +117,9 @@ const HASH_LENGTH = 22;
 
 export function contentHash(message: Message): string {
   const attributes = Object.entries(message.attributes)
-    .filter(([key]) => !LEFT_OUT.has(key) && !isReserved(key) && !key.startsWith(DEAD_LETTER_PREFIX))
+    .filter(
+      ([key]) => !UNHASHED_ATTRIBUTES.has(key) && !isReserved(key) && !key.startsWith(DEAD_LETTER_PREFIX),
+    )
     .toSorted(([left], [right]) => (left < right ? -1 : 1));
   return hashOf(message.data, ...attributes.flat()).slice(0, HASH_LENGTH);
 }

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   addRange,
-  freshStream,
+  newStreamState,
   isSkipped,
   MAX_RANGES,
   applyPatch,
   type Range,
-  skippingTo,
+  skipToFields,
   type StreamState,
 } from './stream-state.ts';
 
@@ -34,8 +34,8 @@ test('addRange keeps at most MAX_RANGES ranges and never forgets a skipped numbe
 });
 
 test('skippingTo marks the numbers as skipped and keeps at most 100 recent hashes', () => {
-  let state: StreamState = { ...freshStream(1), last: 3, recentHashes: ['a', 'b', 'c'] };
-  state = applyPatch(state, skippingTo(state, 100_003), 0);
+  let state: StreamState = { ...newStreamState(1), last: 3, recentHashes: ['a', 'b', 'c'] };
+  state = applyPatch(state, skipToFields(state, 100_003), 0);
   assert.deepEqual(
     [state.last, state.recentHashes.length, state.skipped],
     [100_003, 100, [{ from: 4, to: 100_003 }]],

@@ -49,7 +49,7 @@ export type StreamState = Readonly<{
   /** When the stream is due for a visit, or null if it has nothing to do. Sweeps query this field. */
   readyAt: number | null;
   /** The content hashes of numbers that started without being held. They are kept until `last` passes all of them. */
-  run: Run | null;
+  run: StartedHashes | null;
   /** Set while the stream is blocked at the number after `last`, until an operator resumes or skips it. */
   blocked: Blocked | null;
   /** The skipped ranges, including both ends. The reason is not stored. A message in one of them is a late arrival. */
@@ -61,7 +61,7 @@ export type StreamState = Readonly<{
 }>;
 
 /** `hashes[0]` belongs to `number`, the others to the numbers that follow. */
-export type Run = Readonly<{ number: number; hashes: readonly string[] }>;
+export type StartedHashes = Readonly<{ number: number; hashes: readonly string[] }>;
 
 /** The error code and shortened text that block a stream, and the time of blocking. */
 export type Blocked = Readonly<{ code: string; text: string; atMs: number }>;
@@ -81,7 +81,7 @@ export type StreamFields = Omit<StreamPatch, 'commit'>;
 const RECENT_HASHES = 100;
 
 /** The state of a new stream whose first number is `start`. */
-export const freshStream = (start: number): StreamState => ({
+export const newStreamState = (start: number): StreamState => ({
   last: start - 1,
   epoch: null,
   commit: '',
@@ -107,14 +107,14 @@ export const freshStream = (start: number): StreamState => ({
  * subscription. They run in order if they arrive within `gap.timeout`, and are skipped otherwise. Starting exactly at
  * the counter would drop the backlog, and starting at the first arrival would drop the messages that it overtook.
  */
-export function openingStream(
+export function newStreamStateAtCounter(
   { next, epoch }: Readonly<{ next: number; epoch: string }>,
   maxAhead: number,
 ): StreamState {
   // Half of `maxAhead` lies below the counter and half above. Older numbers are late arrivals, never silent acks.
   const last = Math.max(0, next - 1 - Math.ceil(maxAhead / 2));
   return {
-    ...freshStream(last + 1),
+    ...newStreamState(last + 1),
     epoch,
     ...(next > 1 && { opening: next }),
     ...(last > 0 && { skipped: [{ from: 1, to: last }] }),
@@ -122,7 +122,7 @@ export function openingStream(
 }
 
 /** Whether a missing number may have been published before this consumer began. */
-export const isOpening = ({ opening }: StreamState, number: number): boolean =>
+export const predatesConsumer = ({ opening }: StreamState, number: number): boolean =>
   opening !== undefined && number < opening;
 
 /** Whether the stream has not yet processed or skipped any number, apart from the initial skipped range. */
@@ -137,7 +137,7 @@ export function applyPatch(state: StreamState, patch: StreamFields, nowMs: numbe
 }
 
 /** Returns the fields that advance `last` by one number for each hash. */
-export function progress(state: StreamState, hashes: readonly string[]): StreamFields {
+export function advanceFields(state: StreamState, hashes: readonly string[]): StreamFields {
   if (hashes.length === 0) return {};
   const last = state.last + hashes.length;
   return {
@@ -153,10 +153,10 @@ export function progress(state: StreamState, hashes: readonly string[]): StreamF
 }
 
 /** Returns the fields that advance `last` to `to` and mark the numbers in between as skipped. */
-export function skippingTo(state: StreamState, to: number): StreamFields {
-  const unknown = Array.from({ length: Math.min(to - state.last, RECENT_HASHES) }, () => '');
+export function skipToFields(state: StreamState, to: number): StreamFields {
+  const emptyHashes = Array.from({ length: Math.min(to - state.last, RECENT_HASHES) }, () => '');
   return {
-    ...progress({ ...state, last: to - unknown.length }, unknown),
+    ...advanceFields({ ...state, last: to - emptyHashes.length }, emptyHashes),
     skipped: addRange(state.skipped, { from: state.last + 1, to }),
   };
 }
@@ -165,9 +165,13 @@ export function skippingTo(state: StreamState, to: number): StreamFields {
  * Returns the hashes to store when a batch starts at `number`. Hashes of later numbers from an earlier, crashed batch
  * are kept.
  */
-export function startedRun({ run }: StreamState, number: number, hashes: readonly string[]): Run {
-  const before = run === null ? [] : run.hashes.slice(Math.max(0, number + hashes.length - run.number));
-  return { number, hashes: [...hashes, ...before] };
+export function hashesForBatchStart(
+  { run }: StreamState,
+  number: number,
+  hashes: readonly string[],
+): StartedHashes {
+  const laterHashes = run === null ? [] : run.hashes.slice(Math.max(0, number + hashes.length - run.number));
+  return { number, hashes: [...hashes, ...laterHashes] };
 }
 
 /** Returns the content hash of a number that started without being held, or undefined. */
@@ -192,8 +196,8 @@ export const NO_GAP = { waitingSince: null, gapAt: null, repairedAt: null } as c
  */
 export function gapFields(state: StreamState, firstHeld: number | undefined, nowMs: number): StreamFields {
   if (firstHeld === undefined || firstHeld <= state.last + 1) return NO_GAP;
-  const isSame = state.gapAt === state.last && state.waitingSince !== null;
-  return isSame ? {} : { waitingSince: nowMs, gapAt: state.last, repairedAt: null };
+  const isSameGap = state.gapAt === state.last && state.waitingSince !== null;
+  return isSameGap ? {} : { waitingSince: nowMs, gapAt: state.last, repairedAt: null };
 }
 
 /** True if the document proves that the next number is not held. Holding it would have made the stream due. */
@@ -232,7 +236,7 @@ export type Range = Readonly<{ from: number; to: number }>;
 export const MAX_RANGES = 100;
 
 /** Whether `addRange` may have joined the number into a skipped range although it ran. */
-export const isPerhapsJoined = ({ skipped }: StreamState, number: number): boolean =>
+export const mayBeInMergedRange = ({ skipped }: StreamState, number: number): boolean =>
   skipped.length === MAX_RANGES && skipped.slice(0, 1).some(({ from, to }) => from < number && number < to);
 
 /**
@@ -241,10 +245,10 @@ export const isPerhapsJoined = ({ skipped }: StreamState, number: number): boole
  * Dropping a range instead would acknowledge messages that never ran.
  */
 export function addRange(ranges: readonly Range[], range: Range): readonly Range[] {
-  const before = ranges.at(-1);
+  const lastRange = ranges.at(-1);
   const joined =
-    before !== undefined && before.to + 1 === range.from
-      ? [...ranges.slice(0, -1), { from: before.from, to: range.to }]
+    lastRange !== undefined && lastRange.to + 1 === range.from
+      ? [...ranges.slice(0, -1), { from: lastRange.from, to: range.to }]
       : [...ranges, range];
   const [first, second, ...rest] = joined;
   if (joined.length <= MAX_RANGES || first === undefined || second === undefined) return joined;

@@ -38,7 +38,7 @@ export type StreamDocument = Readonly<{
 }>;
 
 /** The version and state that a commit depends on. For an absent document, `state` is the initial state. */
-type Seen = Readonly<{ version: string | undefined; state: StreamState }>;
+type ExpectedVersion = Readonly<{ version: string | undefined; state: StreamState }>;
 
 /** One commit. `patch` always contains at least the commit's ID. */
 export type StreamChange = Readonly<{
@@ -86,7 +86,7 @@ export type StreamStore = Readonly<{
    * Resolves with the new version, or undefined if the condition failed. The client may resend a request, so undefined
    * can also mean that this commit was applied. The caller then reads the document and checks its commit ID.
    */
-  commit(ref: StreamRef, seen: Seen, change: StreamChange): Promise<string | undefined>;
+  commit(ref: StreamRef, seen: ExpectedVersion, change: StreamChange): Promise<string | undefined>;
 
   /**
    * Needed only for `fastHold`. Creates the messages, adds their count to the document's `held`, and sets its `commit`

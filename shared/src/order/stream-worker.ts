@@ -19,16 +19,16 @@ import { type Cancel, elapsedMs } from '../core/clock.ts';
 import { leaseLost } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
-import { newProgress, type Batch, type Progress, runBatch } from './batch.ts';
+import { newProgress, type Batch, type BatchProgress, runBatch } from './batch.ts';
 import { streamCycle } from './cycle.ts';
 import type { Committed } from './cycle-cache.ts';
 import type { Inputs } from './cycle-planner.ts';
 import type { Delivery, Visit, VisitContext } from './mailbox.ts';
 import type { StreamPolicy } from './options.ts';
 import type { Permits } from './permits.ts';
-import { type Complete, STOPPING, WAIT_MS } from './plan.ts';
+import { type CompletePlan, STOPPING_OUTCOME, HOLD_AFTER_MS } from './plan.ts';
 import { reportEvents, requestWake } from './report.ts';
-import { discard } from './stored-form.ts';
+import { releasePayloads } from './stored-form.ts';
 import type { HeldMessage, StreamRef } from './stream-store.ts';
 
 export type StreamWorker = Readonly<{
@@ -40,7 +40,7 @@ export type StreamWorker = Readonly<{
 }>;
 
 /** How long outcomes wait for their wake-up requests and payload releases. */
-const CHORES_MS = 3_000;
+const FOLLOW_UP_TIMEOUT_MS = 3_000;
 
 /** `onIdle` and `onBusy` let the registry evict only idle workers. `fits` is described in cycle.ts. */
 export function streamWorker(
@@ -53,57 +53,62 @@ export function streamWorker(
   const cycle = streamCycle(policy, ref, fits);
   const stop = new AbortController();
   let mailbox: readonly Delivery[] = [];
-  let visiting: { readonly visit: Visit; hasJoined: boolean; taken: boolean; drained: number } | undefined;
+  let activeVisit: { readonly visit: Visit; hasJoined: boolean; taken: boolean; drained: number } | undefined;
   /** The progress of the latest batch, until a commit settles it. */
-  let progress: Progress | undefined;
+  let progress: BatchProgress | undefined;
   let loop: Promise<void> | undefined;
   /** The log of the latest delivery or visit. */
-  let latest: Pick<VisitContext, 'log'> = { log: silent };
+  let latestContext: Pick<VisitContext, 'log'> = { log: silent };
   /** Called when a delivery arrives or finishes, because a checkpoint may have to settle it. */
-  let notice = (): void => undefined;
+  let notifyChange = (): void => undefined;
 
-  const joined = (): Visit | undefined => (visiting?.hasJoined ? visiting.visit : undefined);
+  const joinedVisit = (): Visit | undefined => (activeVisit?.hasJoined ? activeVisit.visit : undefined);
   const inputs = (running?: Batch): Inputs => ({
     mailbox,
-    visit: joined(),
+    visit: joinedVisit(),
     progress,
     running,
     isStopping: stop.signal.aborted,
-    mayStart: running === undefined && permits.mayStart(cycle, hasAlone),
+    mayStart: running === undefined && permits.mayStart(cycle, hasAlonePermit),
   });
   /** A permit is for one number: it is used up once there is a batch to settle. */
-  const hasAlone = (): boolean =>
-    progress === undefined && [...mailbox, joined()].some((one) => one?.permit === 'alone' && !one.isOver());
-  const isWaitedFor = (): boolean =>
-    visiting !== undefined || [...mailbox, ...unsettled()].some((one) => !one.isOver());
+  const hasAlonePermit = (): boolean =>
+    progress === undefined &&
+    [...mailbox, joinedVisit()].some((item) => item?.permit === 'alone' && !item.isOver());
+  const hasPendingRequests = (): boolean =>
+    activeVisit !== undefined || [...mailbox, ...unsettledDeliveries()].some((item) => !item.isOver());
   /** Deliveries that have run, and the one that was kept as their host. */
-  const unsettled = (): readonly Delivery[] => {
+  const unsettledDeliveries = (): readonly Delivery[] => {
     const { done = [], end, host } = progress ?? {};
-    const ran = [...done.map(({ entry }) => entry), end?.entry].flatMap((entry) => entry?.delivery ?? []);
-    return host !== undefined && 'kept' in host && host.kept() !== undefined ? [...ran, host] : ran;
+    const ranDeliveries = [...done.map(({ entry }) => entry), end?.entry].flatMap(
+      (entry) => entry?.delivery ?? [],
+    );
+    return host !== undefined && 'kept' in host && host.kept() !== undefined
+      ? [...ranDeliveries, host]
+      : ranDeliveries;
   };
 
   function wakeUp(): void {
-    if (loop !== undefined) return notice();
+    if (loop !== undefined) return notifyChange();
     onBusy();
-    loop = work();
+    loop = runLoop();
   }
 
-  async function work(): Promise<void> {
+  async function runLoop(): Promise<void> {
     // Collects the deliveries that arrive in the same tick.
     await Promise.resolve();
-    while (mailbox.length > 0 || visiting !== undefined || progress !== undefined) {
-      if (visiting !== undefined) visiting.hasJoined = true;
+    while (mailbox.length > 0 || activeVisit !== undefined || progress !== undefined) {
+      if (activeVisit !== undefined) activeVisit.hasJoined = true;
       try {
-        const committed = await cycle.next(inputs, isWaitedFor);
+        const committed = await cycle.next(inputs, hasPendingRequests);
         const { plan } = committed;
         progress = undefined;
         if (plan.batch === undefined) permits.ended(cycle);
-        conclude(plan);
-        if (plan.batch !== undefined) await run(plan.batch, committed);
-        else if (plan.waits && mailbox.length > 0) await permits.opened(WAIT_MS - longestWait());
+        applyCommittedPlan(plan);
+        if (plan.batch !== undefined) await runWithCheckpoints(plan.batch, committed);
+        else if (plan.waits && mailbox.length > 0) await permits.opened(HOLD_AFTER_MS - longestWaitMs());
       } catch (error) {
-        refuseAll(error);
+        nackAll(error);
       }
     }
     // No await may precede this line. A delivery that arrived in between would notify a loop that has ended.
@@ -111,10 +116,10 @@ export function streamWorker(
     onIdle();
   }
 
-  const longestWait = (): number =>
+  const longestWaitMs = (): number =>
     clock.monotonic() - Math.min(...mailbox.map(({ arrivedAt }) => arrivedAt));
 
-  async function run(batch: Batch, { token, sentAt }: Committed): Promise<void> {
+  async function runWithCheckpoints(batch: Batch, { token, sentAt }: Committed): Promise<void> {
     const lease = {
       owner: batch.owner,
       token,
@@ -122,18 +127,20 @@ export function streamWorker(
       // The monotonic clock stops while a machine is suspended, and the lease does not.
       isOver: () => elapsedMs(clock, sentAt) >= policy.leaseMs,
     };
-    const lost = new AbortController();
-    const current = newProgress(batch);
-    progress = current;
+    const leaseLostController = new AbortController();
+    const batchProgress = newProgress(batch);
+    progress = batchProgress;
     let isRunning = true;
-    const signals = { stop: stop.signal, lost: lost.signal };
-    const ended = runBatch(policy, ref, lease, batch, current, signals, () => notice()).finally(() => {
+    const signals = { stop: stop.signal, lost: leaseLostController.signal };
+    const batchDone = runBatch(policy, ref, lease, batch, batchProgress, signals, () =>
+      notifyChange(),
+    ).finally(() => {
       isRunning = false;
-      notice();
+      notifyChange();
     });
     let wasStopping = false;
     while (isRunning) {
-      await waitedLong(batch, current, () => isRunning, wasStopping);
+      await waitForCheckpoint(batch, batchProgress, () => isRunning, wasStopping);
       wasStopping = stop.signal.aborted;
       if (!isRunning) break;
       try {
@@ -141,25 +148,28 @@ export function streamWorker(
           () => inputs(batch),
           () => isRunning,
         );
-        conclude(plan);
-        if (plan.events.lost) lost.abort();
+        applyCommittedPlan(plan);
+        if (plan.events.lost) leaseLostController.abort();
       } catch {
         // The commit after the batch settles everything. Until then, each delivery has its own timer.
-        await ended;
+        await batchDone;
       }
     }
-    await ended;
-    const begun = new Set([...current.done.map(({ entry }) => entry), current.end?.entry]);
+    await batchDone;
+    const startedEntries = new Set([
+      ...batchProgress.done.map(({ entry }) => entry),
+      batchProgress.end?.entry,
+    ]);
     mailbox = [
-      ...batch.entries.flatMap((entry) => (begun.has(entry) ? [] : (entry.delivery ?? []))),
+      ...batch.entries.flatMap((entry) => (startedEntries.has(entry) ? [] : (entry.delivery ?? []))),
       ...mailbox,
     ];
   }
 
   /** Resolves when the batch ends, or when a delivery that a checkpoint could settle has waited for a second. */
-  function waitedLong(
+  function waitForCheckpoint(
     batch: Batch,
-    { done }: Progress,
+    { done }: BatchProgress,
     isRunning: () => boolean,
     wasStopping: boolean,
   ): Promise<void> {
@@ -168,47 +178,50 @@ export function streamWorker(
     return new Promise((resolve) => {
       let cancel: Cancel | undefined;
       const numbers = new Set(batch.entries.map(({ number }) => number));
-      notice = () => {
+      notifyChange = () => {
         if (!isRunning()) return finish();
         if (cancel !== undefined) return;
-        const waiting = mailbox.filter((one) => !numbers.has(one.arrival.number));
-        const ran = done.flatMap(({ entry }) => entry.delivery ?? []);
-        const since = [...waiting, ...ran]
-          .filter((one) => one !== batch.host && !one.isOver())
+        const waiting = mailbox.filter((item) => !numbers.has(item.arrival.number));
+        const ranDeliveries = done.flatMap(({ entry }) => entry.delivery ?? []);
+        const arrivalTimes = [...waiting, ...ranDeliveries]
+          .filter((item) => item !== batch.host && !item.isOver())
           .map(({ arrivedAt }) => arrivedAt);
         // The process may end before the running handler does, and what has run would then run again.
-        if (stop.signal.aborted && !wasStopping && done.length > 0) since.push(clock.monotonic());
-        if (since.length === 0) return;
-        cancel = clock.after(Math.max(Math.min(...since), committedAt) + WAIT_MS - clock.monotonic(), finish);
+        if (stop.signal.aborted && !wasStopping && done.length > 0) arrivalTimes.push(clock.monotonic());
+        if (arrivalTimes.length === 0) return;
+        cancel = clock.after(
+          Math.max(Math.min(...arrivalTimes), committedAt) + HOLD_AFTER_MS - clock.monotonic(),
+          finish,
+        );
       };
       const finish = (): void => {
         cancel?.();
-        notice = () => undefined;
+        notifyChange = () => undefined;
         resolve();
       };
-      notice();
+      notifyChange();
     });
   }
 
   /** Settles the deliveries and the visit after an applied commit. */
-  function conclude(plan: Complete): void {
+  function applyCommittedPlan(plan: CompletePlan): void {
     const { answers, keep, batch, asks, events } = plan;
     // A batch that was planned without the visit does its work.
-    const endsVisit = visiting?.hasJoined === false ? batch !== undefined : plan.endsVisit;
+    const endsVisit = activeVisit?.hasJoined === false ? batch !== undefined : plan.endsVisit;
     const taken = new Set([
       ...answers.map(({ delivery }) => delivery),
       ...(batch?.entries ?? []).map(({ delivery }) => delivery),
     ]);
     keep?.delivery.keep(keep.outcome);
-    mailbox = mailbox.filter((one) => !taken.has(one) && one !== keep?.delivery && one !== asks?.starter);
-    if (batch !== undefined) for (const one of mailbox) one.passOver();
-    reportEvents(policy, latest, ref, events);
-    const visited = visiting;
-    if (visited?.hasJoined) {
-      visited.drained += events.drained;
-      visited.taken ||= batch !== undefined || Object.keys(plan.fields).length > 0;
+    mailbox = mailbox.filter((item) => !taken.has(item) && item !== keep?.delivery && item !== asks?.starter);
+    if (batch !== undefined) for (const item of mailbox) item.markMissedBatch();
+    reportEvents(policy, latestContext, ref, events);
+    const visitState = activeVisit;
+    if (visitState?.hasJoined) {
+      visitState.drained += events.drained;
+      visitState.taken ||= batch !== undefined || Object.keys(plan.fields).length > 0;
     }
-    if (endsVisit) visiting = undefined;
+    if (endsVisit) activeVisit = undefined;
     const isProgress =
       taken.size > 0 ||
       endsVisit ||
@@ -217,71 +230,73 @@ export function streamWorker(
       plan.waits ||
       Object.keys(plan.fields).length > 0;
     assert.ok(isProgress || progress !== undefined, 'A cycle that changes nothing would repeat forever.');
-    const answer = (): void => {
+    const settleRequests = (): void => {
       for (const { delivery, outcome } of answers) delivery.answer(outcome);
       if (asks !== undefined && 'arrival' in asks.starter) asks.starter.answer({ asks: asks.permit });
-      if (endsVisit && visited !== undefined) {
-        const { visit, taken, drained } = visited;
+      if (endsVisit && visitState !== undefined) {
+        const { visit, taken, drained } = visitState;
         visit.answer({ taken, drained, asks: visit === asks?.starter ? asks.permit : undefined });
       }
     };
-    const chores = choresOf(plan);
-    if (chores.length === 0) return answer();
+    const followUps = startFollowUps(plan);
+    if (followUps.length === 0) return settleRequests();
     // Awaited before the outcomes, because a function may get no CPU after its last response.
     void withTimeLimit(
       clock,
-      CHORES_MS,
-      () => Promise.all(chores),
+      FOLLOW_UP_TIMEOUT_MS,
+      () => Promise.all(followUps),
       () => leaseLost('A wake-up request or payload release timed out.'),
-    ).then(answer, answer);
+    ).then(settleRequests, settleRequests);
   }
 
-  function choresOf({ answers, remove, wakeAt }: Complete): readonly Promise<void>[] {
+  function startFollowUps({ answers, remove, wakeAt }: CompletePlan): readonly Promise<void>[] {
     // Payloads are released for removed messages and for deliveries that ended without being held. A retry may still be
     // held.
-    const stored = answers.flatMap(({ delivery, outcome }) =>
-      isUnheld(outcome) ? (delivery.form() ?? []) : [],
+    const unusedForms = answers.flatMap(({ delivery, outcome }) =>
+      endedWithoutHold(outcome) ? (delivery.form() ?? []) : [],
     );
-    const ended = [...remove, ...stored].filter((one): one is HeldMessage => one !== 'tooLarge');
-    const large = ended.filter(({ payload }) => payload !== undefined);
+    const finishedMessages = [...remove, ...unusedForms].filter(
+      (item): item is HeldMessage => item !== 'tooLarge',
+    );
+    const withPayload = finishedMessages.filter(({ payload }) => payload !== undefined);
     return [
-      ...(large.length > 0 ? [discard(policy.payloads, latest, large)] : []),
-      ...(wakeAt === undefined ? [] : [requestWake(policy, latest, ref, wakeAt)]),
+      ...(withPayload.length > 0 ? [releasePayloads(policy.payloads, latestContext, withPayload)] : []),
+      ...(wakeAt === undefined ? [] : [requestWake(policy, latestContext, ref, wakeAt)]),
     ];
   }
 
   /** After a store failure, nacks every pending delivery that has no final outcome yet. */
-  function refuseAll(error: unknown): void {
+  function nackAll(error: unknown): void {
     permits.ended(cycle);
-    for (const one of [...unsettled(), ...mailbox]) one.answer(one.kept() ?? retry(error));
+    for (const item of [...unsettledDeliveries(), ...mailbox]) item.answer(item.kept() ?? retry(error));
     mailbox = [];
     progress = undefined;
-    visiting?.visit.refuse(error);
-    visiting = undefined;
+    activeVisit?.visit.refuse(error);
+    activeVisit = undefined;
     cycle.forget();
   }
 
   return {
     deliver(delivery) {
-      latest = delivery.context;
-      if (stop.signal.aborted) return delivery.answer(STOPPING);
+      latestContext = delivery.context;
+      if (stop.signal.aborted) return delivery.answer(STOPPING_OUTCOME);
       mailbox = [...mailbox, delivery];
       wakeUp();
     },
     visit(visit) {
-      if (progress !== undefined || visiting !== undefined || stop.signal.aborted) return false;
-      latest = visit.context;
-      visiting = { visit, hasJoined: false, taken: false, drained: 0 };
+      if (progress !== undefined || activeVisit !== undefined || stop.signal.aborted) return false;
+      latestContext = visit.context;
+      activeVisit = { visit, hasJoined: false, taken: false, drained: 0 };
       wakeUp();
       return true;
     },
     async stop() {
       stop.abort();
-      notice();
+      notifyChange();
       await loop;
     },
   };
 }
 
-const isUnheld = (outcome: Outcome): boolean =>
+const endedWithoutHold = (outcome: Outcome): boolean =>
   outcome.kind === 'deadLetter' || (outcome.kind === 'ack' && outcome.reason !== 'held');

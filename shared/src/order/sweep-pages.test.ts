@@ -7,7 +7,7 @@ import { memoryStreams } from './memory.ts';
 import type { StreamAdmin } from './stream-store.ts';
 import { forEachAtMost } from '../async/pool.ts';
 import { CONSUMER, made } from '../fixtures/stream-samples.ts';
-import { pagesInTurn } from './sweep.ts';
+import { createResumableIterator } from './sweep.ts';
 
 async function dueStreams(count: number) {
   const clock = virtualClock();
@@ -18,7 +18,7 @@ async function dueStreams(count: number) {
 }
 
 /** Runs one pass, stops it after `most` streams, and returns their keys. */
-async function pass(go: ReturnType<typeof pagesInTurn>, most = Infinity): Promise<string[]> {
+async function pass(go: ReturnType<typeof createResumableIterator>, most = Infinity): Promise<string[]> {
   const found: string[] = [];
   for await (const { ref } of go(CONSUMER, () => found.length >= most)) found.push(ref.key);
   return found;
@@ -26,13 +26,13 @@ async function pass(go: ReturnType<typeof pagesInTurn>, most = Infinity): Promis
 
 test('a sweep pass yields every due stream exactly once across pages', async () => {
   const { store } = await dueStreams(250);
-  const found = await pass(pagesInTurn(store, { state: 'due' }));
+  const found = await pass(createResumableIterator(store, { state: 'due' }));
   assert.deepEqual([found.length, new Set(found).size, found[0], found.at(-1)], [250, 250, 'k000', 'k249']);
 });
 
 test('each sweep pass resumes where the previous pass stopped, so no due stream starves', async () => {
   const { store } = await dueStreams(250);
-  const go = pagesInTurn(store, { state: 'due' });
+  const go = createResumableIterator(store, { state: 'due' });
   const found: string[] = [];
   // 40 does not divide the page size, so passes end in the middle of a page.
   for (let round = 0; round < 7; round += 1) found.push(...(await pass(go, 40)));
@@ -42,7 +42,7 @@ test('each sweep pass resumes where the previous pass stopped, so no due stream 
 
 test('a sweep pass that resumes in the middle wraps around and yields no stream twice', async () => {
   const { store } = await dueStreams(250);
-  const go = pagesInTurn(store, { state: 'due' });
+  const go = createResumableIterator(store, { state: 'due' });
   await pass(go, 130);
   const second = await pass(go);
   assert.deepEqual([second.length, new Set(second).size, second[0]], [250, 250, 'k130']);
@@ -60,7 +60,7 @@ test('a stream that becomes due again is visited again, even if no pass finishes
       .map((key) => ({ ref: { consumer, source: '', key }, error: 'none' }));
     return { streams, ...(keys.length > limit && { next: 'more' }) };
   };
-  const go = pagesInTurn({ list }, { state: 'due' });
+  const go = createResumableIterator({ list }, { state: 'due' });
   comes('again');
   for (let index = 0; index < 150; index += 1) comes(`k${index}`);
   const turns: number[] = [];
@@ -85,14 +85,14 @@ test('after a list call fails, the next sweep pass resumes at the failed page', 
       return store.list(consumer, query);
     },
   };
-  const go = pagesInTurn(failing, { state: 'due' });
+  const go = createResumableIterator(failing, { state: 'due' });
   await assert.rejects(pass(go), { code: 'STORE_UNAVAILABLE' });
   assert.equal((await pass(go))[0], 'k100');
 });
 
 test('sweep passes keep a separate position for each consumer', async () => {
   const { store } = await dueStreams(150);
-  const go = pagesInTurn(store, { state: 'due' });
+  const go = createResumableIterator(store, { state: 'due' });
   await pass(go, 120);
   for await (const _ of go('another', () => false)) assert.fail('it has no streams');
   assert.equal((await pass(go))[0], 'k120');
@@ -103,7 +103,7 @@ test('a slow stream occupies only one sweep worker, and a failure rejects after 
   const done: string[] = [];
   const work = forEachAtMost(
     4,
-    pagesInTurn(store, { state: 'due' })(CONSUMER, () => false),
+    createResumableIterator(store, { state: 'due' })(CONSUMER, () => false),
     async ({ ref }) => {
       if (ref.key === 'k000') await sleep(clock, 60_000);
       done.push(ref.key);
@@ -116,7 +116,7 @@ test('a slow stream occupies only one sweep worker, and a failure rejects after 
   let active = 0;
   const failing = forEachAtMost(
     4,
-    pagesInTurn(store, { state: 'due' })(CONSUMER, () => false),
+    createResumableIterator(store, { state: 'due' })(CONSUMER, () => false),
     async ({ ref }) => {
       active += 1;
       await sleep(clock, 10);

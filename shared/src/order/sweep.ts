@@ -40,7 +40,7 @@ const CONCURRENCY = 8;
 /** The share of a sweep's time that gaps may use. */
 const GAPS_SHARE = 1 / 4;
 /** The held-messages gauge covers this many of the oldest waiting streams, and as many blocked streams. */
-const MEASURED = 10;
+const MAX_MEASURED_STREAMS = 10;
 
 /**
  * Returns a function that creates the sweep for a handler. A sweep ends by its context's deadline, and the next sweep
@@ -48,34 +48,38 @@ const MEASURED = 10;
  */
 export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamSweep {
   const { clock } = policy;
-  const waiting = pagesInTurn(policy.store, { state: 'waiting', forMs: policy.gapTimeoutMs });
-  const due = pagesInTurn(policy.store, { state: 'due' });
-  return (next) => async (given) => {
-    sweepContext('context', given);
-    const context = { ...given, log: withoutIdentifiers(given.log) };
+  const waitingStreams = createResumableIterator(policy.store, {
+    state: 'waiting',
+    forMs: policy.gapTimeoutMs,
+  });
+  const dueStreams = createResumableIterator(policy.store, { state: 'due' });
+  return (next) => async (baseContext) => {
+    sweepContext('context', baseContext);
+    const context = { ...baseContext, log: withoutIdentifiers(baseContext.log) };
     const total = { due: 0, done: 0, failed: 0, isWhole: true, drained: 0, repaired: 0, skipped: 0 };
     const leftMs = (): number => context.deadline - clock.monotonic();
     /** Whether this share of the time that is left now has been used. */
-    const overAfter = (share: number) => {
+    const deadlineAfterShare = (share: number) => {
       const endsAt = clock.monotonic() + leftMs() * share;
       return (): boolean => clock.monotonic() >= endsAt || context.signal.aborted;
     };
-    const each = (work: (stream: Readable) => Promise<void>) => async (stream: ListedStream) => {
-      try {
-        if (!('state' in stream)) throw stream.error;
-        await work(stream);
-      } catch (error) {
-        total.failed += 1;
-        const fields = { ...logFieldsOf(stream.ref), code: codeOf(error), error: textOf(error) };
-        context.log.warn('Could not sweep a stream. The next sweep will try again.', fields);
-      }
-    };
+    const withErrorLogging =
+      (work: (stream: ReadableStreamEntry) => Promise<void>) => async (stream: ListedStream) => {
+        try {
+          if (!('state' in stream)) throw stream.error;
+          await work(stream);
+        } catch (error) {
+          total.failed += 1;
+          const fields = { ...logFieldsOf(stream.ref), code: codeOf(error), error: textOf(error) };
+          context.log.warn('Could not sweep a stream. The next sweep will try again.', fields);
+        }
+      };
     /** Returns whether every gap was handled. If the list fails, for example without its index, the sweep continues. */
     const closeGaps = async (): Promise<boolean> => {
       if (!closesGaps(policy)) return true;
-      const isLate = overAfter(GAPS_SHARE);
+      const isLate = deadlineAfterShare(GAPS_SHARE);
       let hasBegun = false;
-      const close = each(async ({ ref, state, nowMs }) => {
+      const close = withErrorLogging(async ({ ref, state, nowMs }) => {
         hasBegun = true;
         const { repaired, skipped } = await closeGap(policy, ref, state, nowMs, context);
         total.repaired += repaired;
@@ -84,7 +88,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       // At least one gap is handled, even if the list used up the time share.
       const isOver = (): boolean => (hasBegun ? isLate() : leftMs() <= 0 || context.signal.aborted);
       try {
-        await forEachAtMost(CONCURRENCY, waiting(context.consumer, isOver), close);
+        await forEachAtMost(CONCURRENCY, waitingStreams(context.consumer, isOver), close);
         return !isOver();
       } catch (error) {
         total.failed += 1;
@@ -94,12 +98,12 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       }
     };
     // Gaps come first, so that the messages after them run in this sweep. A slow repair continues alongside the visits.
-    const closing = closeGaps();
-    await inTime(clock, leftMs() * GAPS_SHARE, context.signal, closing);
+    const gapsClosed = closeGaps();
+    await inTime(clock, leftMs() * GAPS_SHARE, context.signal, gapsClosed);
     // The second half is reserved for running handlers, because an abandoned handler counts as a crash.
     const beganAt = clock.monotonic();
-    const isOver = overAfter(1 / 2);
-    const work = each(async (stream) => {
+    const isOver = deadlineAfterShare(1 / 2);
+    const work = withErrorLogging(async (stream) => {
       const { ref, state } = stream;
       // A fast hold makes a waiting stream due, and a visit reads nothing below the gap.
       if (state.waitingSince !== null) await removePassedLeftovers(policy, stream);
@@ -107,12 +111,12 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
       total.done += taken ? 1 : 0;
       total.drained += drained;
     });
-    await forEachAtMost(CONCURRENCY, due(context.consumer, isOver), (stream) => {
+    await forEachAtMost(CONCURRENCY, dueStreams(context.consumer, isOver), (stream) => {
       total.due += 1;
       return work(stream);
     });
     total.isWhole = !isOver();
-    if ((await inTime(clock, leftMs(), context.signal, closing)) !== true) total.isWhole = false;
+    if ((await inTime(clock, leftMs(), context.signal, gapsClosed)) !== true) total.isWhole = false;
     if (total.done < total.due || !total.isWhole) await reportOverdue(policy, context);
     await reportWaiting(policy, context);
     await logUnmigrated(policy.store, context.log, context.consumer);
@@ -120,7 +124,7 @@ export function streamSweep(policy: StreamPolicy, visit: VisitStream): (next: Ha
   };
 }
 
-type Readable = Extract<ListedStream, { state: object }>;
+type ReadableStreamEntry = Extract<ListedStream, { state: object }>;
 
 /** Reports the stream that has been due for longest, if sweeps keep failing on it or never reach it. */
 async function reportOverdue({ store }: StreamPolicy, { consumer, log }: VisitContext): Promise<void> {
@@ -145,7 +149,7 @@ async function reportWaiting(policy: StreamPolicy, context: VisitContext): Promi
   const { store, gapTimeoutMs } = policy;
   const { consumer, log } = context;
   try {
-    const waiting = await oldest(store, consumer, 'waiting');
+    const waiting = await listOldest(store, consumer, 'waiting');
     const [first] = waiting;
     const waitedMs =
       first === undefined ? 0 : Math.max(0, first.nowMs - (first.state.waitingSince ?? first.nowMs));
@@ -160,7 +164,7 @@ async function reportWaiting(policy: StreamPolicy, context: VisitContext): Promi
     // A delivery may have cleared the due time that a fast hold left for the sweep.
     if (policy.fastHold) await Promise.all(waiting.map((stream) => removePassedLeftovers(policy, stream)));
     if (!isMeasured()) return;
-    const blocked = await oldest(store, consumer, 'blocked');
+    const blocked = await listOldest(store, consumer, 'blocked');
     const held = [...waiting, ...blocked].reduce((sum, { state }) => sum + state.held, 0);
     const attributes = { [ATTR.consumer]: consumer };
     gauge('heldMessages', held, attributes);
@@ -172,61 +176,61 @@ async function reportWaiting(policy: StreamPolicy, context: VisitContext): Promi
   }
 }
 
-async function oldest(
+async function listOldest(
   store: StreamPolicy['store'],
   consumer: string,
   state: 'waiting' | 'blocked',
-): Promise<readonly Readable[]> {
-  const { streams } = await store.list(consumer, { state, limit: MEASURED });
-  return streams.filter((stream): stream is Readable => 'state' in stream);
+): Promise<readonly ReadableStreamEntry[]> {
+  const { streams } = await store.list(consumer, { state, limit: MAX_MEASURED_STREAMS });
+  return streams.filter((stream): stream is ReadableStreamEntry => 'state' in stream);
 }
 
 /** Where the previous pass stopped: its page, and the streams of that page that it handled. */
-type Place = { after: string | undefined; had: Set<string> };
+type PassPosition = { after: string | undefined; had: Set<string> };
 
-export type PagesInTurn = (
+export type ResumableStreamIterator = (
   consumer: string,
   isOver: () => boolean,
 ) => AsyncGenerator<ListedStream, void, void>;
 
 /** The page size for listing streams. */
-const PAGE = 100;
+const PAGE_SIZE = 100;
 
 /** Iterates over streams from where the previous pass stopped. Several workers may share one iterator. */
-export function pagesInTurn(
+export function createResumableIterator(
   store: Pick<StreamAdmin, 'list'>,
   query: Pick<StreamQuery, 'state' | 'forMs'>,
-): PagesInTurn {
-  const places = new Map<string, Place>();
+): ResumableStreamIterator {
+  const positions = new Map<string, PassPosition>();
   return async function* pass(consumer, isOver) {
-    const place = places.get(consumer) ?? { after: undefined, had: new Set() };
-    places.set(consumer, place);
-    const mine = new Set<string>();
-    let wraps = place.after !== undefined || place.had.size > 0;
+    const position = positions.get(consumer) ?? { after: undefined, had: new Set() };
+    positions.set(consumer, position);
+    const yieldedThisPass = new Set<string>();
+    let shouldWrapAround = position.after !== undefined || position.had.size > 0;
     while (true) {
-      const { after } = place;
+      const { after } = position;
       const page = await store.list(consumer, {
         ...query,
-        limit: PAGE,
+        limit: PAGE_SIZE,
         ...(after !== undefined && { after }),
       });
-      const named = page.streams.map((stream) => [JSON.stringify(stream.ref), stream] as const);
-      const present = new Set(named.map(([name]) => name));
+      const namedStreams = page.streams.map((stream) => [JSON.stringify(stream.ref), stream] as const);
+      const present = new Set(namedStreams.map(([name]) => name));
       // A stream that has left the page and is here again later is due again.
-      for (const name of place.had) if (!present.has(name)) place.had.delete(name);
-      for (const [name, stream] of named) {
-        if (place.had.has(name) || mine.has(name)) continue;
+      for (const name of position.had) if (!present.has(name)) position.had.delete(name);
+      for (const [name, stream] of namedStreams) {
+        if (position.had.has(name) || yieldedThisPass.has(name)) continue;
         if (isOver()) return;
-        place.had.add(name);
-        mine.add(name);
+        position.had.add(name);
+        yieldedThisPass.add(name);
         yield stream;
       }
       if (isOver()) return;
-      place.after = page.next;
-      place.had.clear();
+      position.after = page.next;
+      position.had.clear();
       if (page.next !== undefined) continue;
-      if (!wraps) return;
-      wraps = false;
+      if (!shouldWrapAround) return;
+      shouldWrapAround = false;
     }
   };
 }

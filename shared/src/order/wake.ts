@@ -10,7 +10,7 @@ import type { Handler } from '../core/handler.ts';
 import {
   checkOptions,
   clock as aClock,
-  holding,
+  withProperties,
   log as aLog,
   name,
   required,
@@ -45,31 +45,31 @@ export type Woken = Readonly<{
 
 type WokenStream = Readonly<{ source?: string; key: string }>;
 /** Extra properties are allowed, because `readWake` also returns the consumer. */
-const aStream = holding({ key: text });
+const checkStream = withProperties({ key: text });
 
 /** Sweeps one stream of the context's consumer. `source` is ignored with `streamScope: 'consumer'`. */
 export type StreamWake = (stream: WokenStream, context: VisitContext) => Promise<Woken>;
 
 /** The caller's clock may differ. A wake-up that is at most this early waits, and an earlier one requests another. */
-const EARLY_MS = 5_000;
+const MAX_EARLY_WAIT_MS = 5_000;
 
 /** A wake-up ends by its context's deadline. It rejects with `STORE_UNAVAILABLE` or `UNREADABLE_STATE`. */
 export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Handler) => StreamWake {
   const { store, clock } = policy;
-  return (next) => async (stream, given) => {
-    aStream('stream', stream);
-    sweepContext('context', given);
-    const context = { ...given, log: withoutIdentifiers(given.log) };
+  return (next) => async (stream, baseContext) => {
+    checkStream('stream', stream);
+    sweepContext('context', baseContext);
+    const context = { ...baseContext, log: withoutIdentifiers(baseContext.log) };
     const { source = '', key } = stream;
     const ref = streamRef(policy, context.consumer, source, key);
     let total = { drained: 0, repaired: 0, skipped: 0 };
-    let [hasWaited, hasClosed] = [false, !closesGaps(policy)];
+    let [hasWaited, hasHandledGap] = [false, !closesGaps(policy)];
     while (true) {
       const { state, nowMs } = await store.read(ref);
       if (state === undefined) return { kind: 'unknown', ...total };
-      if (!hasClosed) {
+      if (!hasHandledGap) {
         total = { ...total, ...(await closeGap(policy, ref, state, nowMs, context)) };
-        hasClosed = true;
+        hasHandledGap = true;
         if (state.waitingSince !== null && state.readyAt === null) continue;
       }
       const dueAt = dueTime(state, nowMs);
@@ -78,7 +78,7 @@ export function streamWake(policy: StreamPolicy, visit: VisitStream): (next: Han
         const { taken, drained } = await visit(ref, context, next);
         return { ...total, kind: taken ? 'taken' : 'left', drained };
       }
-      if (hasWaited || dueAt - nowMs > EARLY_MS || context.signal.aborted) {
+      if (hasWaited || dueAt - nowMs > MAX_EARLY_WAIT_MS || context.signal.aborted) {
         await requestWake(policy, context, ref, dueAt);
         return { kind: 'left', ...total };
       }
@@ -124,9 +124,9 @@ export type WakeStream = Readonly<{ source: string; key: string }>;
 export type WakeCall = Readonly<{ consumer: string }> & WakeStream;
 
 /** Long enough to create a task, and short compared with the delivery that waits for it. */
-const LIMIT_MS = 3_000;
+const CREATE_TIMEOUT_MS = 3_000;
 /** Tasks can be at most 30 days ahead (https://cloud.google.com/tasks/docs/quotas). An early task requests another. */
-const LONGEST_MS = 29 * 86_400_000;
+const MAX_TASK_DELAY_MS = 29 * 86_400_000;
 const VERSION = 2;
 
 /**
@@ -146,15 +146,15 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
   });
   const { consumer, clock = systemClock(), log: given = consoleLog() } = options;
   const log = withoutIdentifiers(given);
-  const asked = new Set<Promise<void>>();
+  const pendingRequests = new Set<Promise<void>>();
 
   const create = async ({ source, key }: WakeStream, atMs: number): Promise<void> => {
     // Rounded up, so that the task is not early if the queue's and the store's clocks agree.
-    const second = Math.ceil(Math.min(atMs, clock.now() + LONGEST_MS) / 1_000);
+    const second = Math.ceil(Math.min(atMs, clock.now() + MAX_TASK_DELAY_MS) / 1_000);
     const body = Buffer.from(JSON.stringify({ v: VERSION, consumer, source, key }));
     const name = hashOf('wake', consumer, source, key, String(second));
     try {
-      const limits = { deadline: clock.monotonic() + LIMIT_MS };
+      const limits = { deadline: clock.monotonic() + CREATE_TIMEOUT_MS };
       await queue.create({ name, scheduleTimeMs: second * 1_000, body }, limits);
     } catch (error) {
       const fields = { ...logFieldsOf({ consumer, source, key }), error: textOf(error) };
@@ -164,12 +164,12 @@ export function wakeTasks(queue: TaskQueue, options: WakeTasksOptions): WakeTask
 
   return {
     wake(stream, atMs) {
-      const creating: Promise<void> = create(stream, atMs).finally(() => asked.delete(creating));
-      asked.add(creating);
-      return creating;
+      const request: Promise<void> = create(stream, atMs).finally(() => pendingRequests.delete(request));
+      pendingRequests.add(request);
+      return request;
     },
     async settled() {
-      await Promise.all(asked);
+      await Promise.all(pendingRequests);
     },
   };
 }
@@ -185,19 +185,19 @@ export function readWake(body: Uint8Array): WakeCall {
   try {
     parsed = JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8'));
   } catch {
-    throw unreadable();
+    throw unreadableWakeError();
   }
-  if (typeof parsed !== 'object' || parsed === null) throw unreadable();
+  if (typeof parsed !== 'object' || parsed === null) throw unreadableWakeError();
   const { v, consumer, source: storedSource, key } = parsed as Readonly<Record<string, unknown>>;
-  if (v !== 1 && v !== VERSION) throw unreadable();
+  if (v !== 1 && v !== VERSION) throw unreadableWakeError();
   // Version 1 has no source: its streams span all subscriptions of their consumer.
   const source = v === 1 ? '' : storedSource;
-  if (typeof consumer !== 'string' || typeof source !== 'string') throw unreadable();
-  if (typeof key !== 'string' || key === '') throw unreadable();
+  if (typeof consumer !== 'string' || typeof source !== 'string') throw unreadableWakeError();
+  if (typeof key !== 'string' || key === '') throw unreadableWakeError();
   return { consumer, source, key };
 }
 
-const unreadable = (): PermanentError =>
+const unreadableWakeError = (): PermanentError =>
   new PermanentError(
     'UNREADABLE_WAKE',
     `The request body is not a wake-up task. Expected: {"v":${VERSION},"consumer":"…","source":"…","key":"…"}.`,

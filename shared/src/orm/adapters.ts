@@ -2,7 +2,7 @@
  * One adapter for each ORM. Each rejects the ORM's root client, whose statements would commit by themselves, and bypasses
  * the plugins that would change the library's results.
  */
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import { type OrmTransaction, ormTransaction, transactionOver } from '../postgres/caller-transaction.ts';
 import type { PostgresQueries } from '../postgres/client-types.ts';
@@ -13,8 +13,8 @@ const hasMethod = (value: unknown, name: string): boolean => typeof propertyOf(v
 const callIfPresent = (value: unknown, name: string, ...args: unknown[]): unknown =>
   hasMethod(value, name) ? Reflect.apply(propertyOf(value, name) as () => unknown, value, args) : undefined;
 
-const notATransaction = (tx: unknown, call: string): Error =>
-  refused('tx', tx, `an open transaction, not the root client. Use ${call}`);
+const notATransactionError = (tx: unknown, call: string): Error =>
+  optionError('tx', tx, `an open transaction, not the root client. Use ${call}`);
 
 type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): PromiseLike<unknown> };
 
@@ -26,7 +26,7 @@ type PrismaTransaction = { $queryRawUnsafe(text: string, ...values: unknown[]): 
  */
 export function fromPrisma<Tx extends PrismaTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, '$queryRawUnsafe') || hasMethod(tx, '$connect'))
-    throw notATransaction(tx, 'prisma.$transaction(async (tx) => …)');
+    throw notATransactionError(tx, 'prisma.$transaction(async (tx) => …)');
   return ormTransaction(tx, async (text, values) => tx.$queryRawUnsafe(text, ...values));
 }
 
@@ -44,9 +44,9 @@ export function fromDrizzle<Tx extends DrizzleTransaction>(
   sql: (strings: TemplateStringsArray, ...values: unknown[]) => unknown,
 ): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'execute') || !hasMethod(tx, 'rollback'))
-    throw notATransaction(tx, 'db.transaction(async (tx) => …)');
+    throw notATransactionError(tx, 'db.transaction(async (tx) => …)');
   if (typeof sql !== 'function')
-    throw refused('sql', sql, 'the sql tag of drizzle-orm: fromDrizzle(tx, sql)');
+    throw optionError('sql', sql, 'the sql tag of drizzle-orm: fromDrizzle(tx, sql)');
   return ormTransaction(tx, async (text, values) => {
     const { strings, bindings } = splitAtPlaceholders(text, values);
     const result = await tx.execute(sql(Object.assign(strings, { raw: strings }), ...bindings) as never);
@@ -65,13 +65,13 @@ type KyselyTransaction = { isTransaction: boolean; executeQuery(query: never): P
  */
 export function fromKysely<Tx extends KyselyTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'executeQuery') || !tx.isTransaction)
-    throw notATransaction(tx, 'db.transaction().execute(async (tx) => …)');
-  const plain = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
+    throw notATransactionError(tx, 'db.transaction().execute(async (tx) => …)');
+  const withoutPlugins = (callIfPresent(tx, 'withoutPlugins') ?? tx) as KyselyTransaction;
   return ormTransaction(tx, async (sql, parameters) => {
     // The same object as `CompiledQuery.raw(sql, parameters)`.
     const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
     const compiled = { sql, parameters, query, queryId: { queryId: 'pubsub-guarantees' } };
-    return (await plain.executeQuery(compiled as never)).rows;
+    return (await withoutPlugins.executeQuery(compiled as never)).rows;
   });
 }
 
@@ -85,7 +85,7 @@ type KnexTransaction = { isCompleted(): boolean; raw(text: string, bindings: nev
  */
 export function fromKnex<Tx extends KnexTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'raw') || !hasMethod(tx, 'isCompleted'))
-    throw notATransaction(tx, 'knex.transaction(async (tx) => …)');
+    throw notATransactionError(tx, 'knex.transaction(async (tx) => …)');
   return ormTransaction(tx, async (text, values) => {
     // This is the transaction's own connection. `raw` would pass the result to `postProcessResponse`.
     const connection = (await callIfPresent(
@@ -115,7 +115,8 @@ type TypeOrmManager = {
  */
 export function fromTypeOrm<Tx extends TypeOrmManager>(tx: Tx): OrmTransaction<Tx> {
   const runner = tx?.queryRunner;
-  if (!runner?.isTransactionActive) throw notATransaction(tx, 'dataSource.transaction(async (manager) => …)');
+  if (!runner?.isTransactionActive)
+    throw notATransactionError(tx, 'dataSource.transaction(async (manager) => …)');
   return ormTransaction(
     tx,
     async (text, values) => (await runner.query(text, values, true)).records,
@@ -137,7 +138,7 @@ type PostgresJsTransaction = {
  */
 export function fromPostgresJs<Tx extends PostgresJsTransaction>(tx: Tx): OrmTransaction<Tx> {
   if (!hasMethod(tx, 'unsafe') || !hasMethod(tx, 'savepoint'))
-    throw notATransaction(tx, 'sql.begin(async (tx) => …)');
+    throw notATransactionError(tx, 'sql.begin(async (tx) => …)');
   return ormTransaction(tx, async (text, values) => {
     const query = tx.unsafe(text, values as never);
     return callIfPresent(query, 'transform', false) ?? query;

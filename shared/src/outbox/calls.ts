@@ -2,7 +2,7 @@
  * Call IDs, which make a rerun of a transaction callback write the same rows, and the checks that stop two slots from
  * overwriting each other.
  */
-import { ConfigError, PermanentError, refused } from '../core/errors.ts';
+import { ConfigError, PermanentError, optionError } from '../core/errors.ts';
 import { byteLength, LIMITS } from '../core/message.ts';
 
 type Slot = Readonly<{ sequenceKey?: string; id?: string }>;
@@ -14,34 +14,34 @@ type Call = Readonly<{
 }>;
 
 /** IDs are cached by transaction object, which the client reuses for every run of the callback. */
-export function callsOf<Tx extends object>(
+export function createCallTracker<Tx extends object>(
   newId: () => string,
   neverReruns = false,
 ): (transaction: Tx, slot: Slot) => Call {
-  const minted = new WeakMap<Tx, Map<string, string>>();
-  const latest = new WeakMap<Tx, Map<string, symbol>>();
+  const callIdsByTransaction = new WeakMap<Tx, Map<string, string>>();
+  const latestSlotsByTransaction = new WeakMap<Tx, Map<string, symbol>>();
   return (transaction, { sequenceKey, id }) => {
-    const names = minted.get(transaction) ?? new Map<string, string>();
-    minted.set(transaction, names);
+    const callIds = callIdsByTransaction.get(transaction) ?? new Map<string, string>();
+    callIdsByTransaction.set(transaction, callIds);
     const name = JSON.stringify([sequenceKey, id]);
-    const call = names.get(name) ?? id ?? newId();
-    if (!neverReruns) names.set(name, call);
+    const call = callIds.get(name) ?? id ?? newId();
+    if (!neverReruns) callIds.set(name, call);
 
-    const slots = latest.get(transaction) ?? new Map<string, symbol>();
-    latest.set(transaction, slots);
-    const place = JSON.stringify(sequenceKey === undefined ? ['id', id] : ['key', sequenceKey]);
-    const mine = Symbol('slot');
-    slots.set(place, mine);
-    return { call, isLatest: () => slots.get(place) === mine };
+    const slots = latestSlotsByTransaction.get(transaction) ?? new Map<string, symbol>();
+    latestSlotsByTransaction.set(transaction, slots);
+    const slotKey = JSON.stringify(sequenceKey === undefined ? ['id', id] : ['key', sequenceKey]);
+    const slotToken = Symbol('slot');
+    slots.set(slotKey, slotToken);
+    return { call, isLatest: () => slots.get(slotKey) === slotToken };
   };
 }
 
 export function checkAdd(isAdded: boolean, isLatest: boolean, count: number): void {
-  const slot = (text: string): ConfigError =>
+  const slotUsedError = (text: string): ConfigError =>
     new ConfigError('SLOT_USED', `${text}. Reserve one slot and pass all its messages to one add() call.`);
-  if (isAdded) throw slot('This slot was already used');
-  if (!isLatest) throw slot('A later reserve() call has replaced this slot');
-  if (count === 0) throw refused('messages', [], 'at least one message');
+  if (isAdded) throw slotUsedError('This slot was already used');
+  if (!isLatest) throw slotUsedError('A later reserve() call has replaced this slot');
+  if (count === 0) throw optionError('messages', [], 'at least one message');
 }
 
 export function checkId(id: string): void {

@@ -1,10 +1,10 @@
 /** The relay's pure decisions: whether a stream is available, which row is next, and how to record a failure. */
 import { pauseAfter } from '../async/backoff.ts';
 import { codeOf, PermanentError, textOf } from '../core/errors.ts';
-import { askedPauseOf } from '../core/outcome.ts';
+import { requestedDelayOfError } from '../core/outcome.ts';
 import type { RowFailure, StreamRow, StreamState, StreamView, StreamWrite } from './outbox-store.ts';
 
-export const UNKNOWN: StreamState = {
+export const INITIAL_STREAM_STATE: StreamState = {
   sent: 0,
   owner: undefined,
   untilMs: 0,
@@ -16,7 +16,7 @@ export const UNKNOWN: StreamState = {
 export type Availability = 'free' | 'busy' | 'waiting' | 'blocked';
 
 /** Uses only the store's clock. An expired lease is ignored, because its owner stops before the expiry. */
-export function availabilityOf({ state = UNKNOWN, nowMs }: StreamView): Availability {
+export function availabilityOf({ state = INITIAL_STREAM_STATE, nowMs }: StreamView): Availability {
   if (state.blocked !== undefined) return 'blocked';
   if (state.owner !== undefined && state.untilMs > nowMs) return 'busy';
   return state.nextTryMs > nowMs ? 'waiting' : 'free';
@@ -26,16 +26,23 @@ export function availabilityOf({ state = UNKNOWN, nowMs }: StreamView): Availabi
  * `missing` means that an earlier pending row was deleted by hand. Continuing would silently leave consumers a
  * permanent gap.
  */
-export function next({ place, isSent }: StreamRow, sent: number): 'publish' | 'skip' | 'missing' {
+export function nextRowAction({ place, isSent }: StreamRow, sent: number): 'publish' | 'skip' | 'missing' {
   if (isSent) return 'skip';
   return place.after > sent ? 'missing' : 'publish';
 }
 
-export type Pauses = Readonly<{ retryMinMs: number; retryMaxMs: number }>;
+export type RetryBackoff = Readonly<{ retryMinMs: number; retryMaxMs: number }>;
 
 /** The backoff after `attempts` consecutive failures. */
-export function pauseOf(attempts: number, error: unknown, { retryMinMs, retryMaxMs }: Pauses): number {
-  return Math.max(pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }), askedPauseOf(error));
+export function retryBackoffMs(
+  attempts: number,
+  error: unknown,
+  { retryMinMs, retryMaxMs }: RetryBackoff,
+): number {
+  return Math.max(
+    pauseAfter(attempts, { minMs: retryMinMs, maxMs: retryMaxMs }),
+    requestedDelayOfError(error),
+  );
 }
 
 /** With the default backoff, a row has then failed for at least 15 seconds. Fewer failures need no operator. */
@@ -46,26 +53,26 @@ export const stallEvent = (attempts: number): Readonly<{ event?: string }> =>
   attempts >= STALLED_ATTEMPTS ? { event: 'outbox_stalled' } : {};
 
 /** Longest text of an error that is stored. */
-const TEXT_CHARACTERS = 1_000;
+const MAX_ERROR_TEXT_LENGTH = 1_000;
 
 /** Returns undefined for a temporary failure. */
 export function permanentFailureOf(number: number, error: unknown): RowFailure | undefined {
   if (!(error instanceof PermanentError)) return undefined;
-  return { number, code: codeOf(error), text: textOf(error).slice(0, TEXT_CHARACTERS) };
+  return { number, code: codeOf(error), text: textOf(error).slice(0, MAX_ERROR_TEXT_LENGTH) };
 }
 
 /** Returns the write that releases a stream. `sent` is its last published number, and `failure` is the next row's. */
-export function released(
+export function toReleaseWrite(
   before: StreamState,
   sent: number,
   failure: Readonly<{ number: number; error: unknown }> | undefined,
   nowMs: number,
-  pauses: Pauses,
+  backoff: RetryBackoff,
 ): StreamWrite {
-  const free = { sent, owner: undefined, leaseMs: 0, parkedMs: before.parkedMs };
-  if (failure === undefined) return { ...free, attempts: 0, nextTryMs: 0, blocked: undefined };
+  const unleased = { sent, owner: undefined, leaseMs: 0, parkedMs: before.parkedMs };
+  if (failure === undefined) return { ...unleased, attempts: 0, nextTryMs: 0, blocked: undefined };
   const blocked = permanentFailureOf(failure.number, failure.error);
   const attempts = (sent > before.sent ? 0 : before.attempts) + 1;
-  const pauseMs = blocked === undefined ? pauseOf(attempts, failure.error, pauses) : 0;
-  return { ...free, attempts, nextTryMs: pauseMs === 0 ? 0 : nowMs + pauseMs, blocked };
+  const backoffMs = blocked === undefined ? retryBackoffMs(attempts, failure.error, backoff) : 0;
+  return { ...unleased, attempts, nextTryMs: backoffMs === 0 ? 0 : nowMs + backoffMs, blocked };
 }

@@ -9,15 +9,15 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs } from '../core/clock.ts';
 import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { released, next, stallEvent, type Availability } from './decide.ts';
-import { load } from './large.ts';
+import { toReleaseWrite, nextRowAction, stallEvent, type Availability } from './decide.ts';
+import { loadRowMessage } from './large.ts';
 import type { StreamRow, StreamWrite } from './outbox-store.ts';
-import { isLastPage, limitAfter, MAX_PAGE_BYTES } from './pages.ts';
+import { isLastPage, nextPageLimit, MAX_PAGE_BYTES } from './pages.ts';
 import type { StreamRef } from './rows.ts';
-import { commit, type DrainPorts, type Held, acquire, unpark } from './stream-lease.ts';
+import { commit, type DrainPorts, type HeldLease, acquire, unpark } from './stream-lease.ts';
 import { recordPublished, recordFailure } from './metrics.ts';
 
-export type Drained = Readonly<{
+export type DrainResult = Readonly<{
   /** `drained`: no rows remain. `failed`: a publish failed. `stopped`: the time or the lease ran out. */
   kind: 'drained' | 'failed' | 'stopped' | Exclude<Availability, 'free'>;
   /** The last number that is known to be published. */
@@ -29,7 +29,7 @@ export type Drained = Readonly<{
   isOver?: boolean;
 }>;
 
-type Run = Readonly<{
+type PublishRunResult = Readonly<{
   sent: number;
   ids: readonly string[];
   failure?: Readonly<{ number: number; error: unknown }>;
@@ -38,18 +38,18 @@ type Run = Readonly<{
 }>;
 
 /**
- * Rejects if the store is unavailable, and the next run then republishes the unrecorded rows. `progress` receives the
+ * Rejects if the store is unavailable, and the next run then republishes the unrecorded rows. `onProgress` receives the
  * last recorded number while more rows remain.
  */
 export async function drain(
   ports: DrainPorts,
   ref: StreamRef,
   signal: AbortSignal,
-  progress: (sent: number) => void = () => {},
-): Promise<Drained> {
+  onProgress: (sent: number) => void = () => {},
+): Promise<DrainResult> {
   let published = 0;
   for (;;) {
-    const { held, ...round } = await drainOnce(ports, ref, signal, progress);
+    const { held, ...round } = await drainOnce(ports, ref, signal, onProgress);
     published += round.published;
     if (round.kind !== 'drained' || signal.aborted) return { ...round, published };
     // A writer that found the stream leased left its row to us, and we may have read before that row committed.
@@ -57,7 +57,7 @@ export async function drain(
       const isOver = held !== undefined && (await unpark(ports, ref, held));
       return { ...round, published, isOver };
     }
-    progress(round.sent);
+    onProgress(round.sent);
   }
 }
 
@@ -65,8 +65,8 @@ async function drainOnce(
   ports: DrainPorts,
   ref: StreamRef,
   signal: AbortSignal,
-  progress: (sent: number) => void,
-): Promise<Drained & Readonly<{ held?: Held }>> {
+  onProgress: (sent: number) => void,
+): Promise<DrainResult & Readonly<{ held?: HeldLease }>> {
   const { clock, leaseMs, pageSize } = ports;
   const held = await acquire(ports, ref);
   if ('kind' in held) return { ...held, published: 0 };
@@ -81,16 +81,16 @@ async function drainOnce(
     published += run.ids.length;
     const isOver = signal.aborted || elapsedMs(clock, held.since) >= leaseMs;
     const isLast = run.failure !== undefined || isOver || (!run.isCut && isLastPage(rows, limit));
-    const nowMs = storeTime(ports, held);
+    const nowMs = storeNowMs(ports, held);
     const write: StreamWrite = isLast
-      ? released(held.state, run.sent, run.failure, nowMs, ports)
+      ? toReleaseWrite(held.state, run.sent, run.failure, nowMs, ports)
       : { ...held.state, sent: run.sent, attempts: 0, nextTryMs: 0, leaseMs };
-    if (run.failure !== undefined) report(ports.log, ref, run.failure, write);
+    if (run.failure !== undefined) reportRowFailure(ports.log, ref, run.failure, write);
     if (!(await commit(ports, ref, held, write, run.ids)))
       return { kind: 'stopped', sent: held.state.sent, published, createdMs };
     if (!isLast) {
-      progress(run.sent);
-      limit = limitAfter(rows, pageSize);
+      onProgress(run.sent);
+      limit = nextPageLimit(rows, pageSize);
       continue;
     }
     if (run.failure !== undefined)
@@ -108,13 +108,13 @@ async function drainOnce(
 async function readPage(
   ports: DrainPorts,
   ref: StreamRef,
-  held: Held,
+  held: HeldLease,
   limit: number,
 ): Promise<readonly StreamRow[]> {
   try {
     return await ports.store.after(ref, held.state.sent, limit, MAX_PAGE_BYTES);
   } catch (error) {
-    const write = { ...released(held.state, held.state.sent, undefined, 0, ports), attempts: 1 };
+    const write = { ...toReleaseWrite(held.state, held.state.sent, undefined, 0, ports), attempts: 1 };
     // If this write fails too, the store is down, and the read's error reports that.
     if (limit > 1) await commit(ports, ref, held, write, []).catch(() => {});
     throw error;
@@ -125,9 +125,9 @@ async function readPage(
 async function publishRun(
   ports: DrainPorts,
   rows: readonly StreamRow[],
-  held: Held,
+  held: HeldLease,
   signal: AbortSignal,
-): Promise<Run> {
+): Promise<PublishRunResult> {
   const { publisher, payloads, clock, leaseMs, publishTimeoutMs } = ports;
   const commitAt = clock.monotonic() + leaseMs / 3;
   const ids: string[] = [];
@@ -138,9 +138,9 @@ async function publishRun(
     const isCut = signal.aborted || leftMs <= 0 || clock.monotonic() >= commitAt;
     if (isCut) return { sent, ids, isCut };
     const { number, after } = row.place;
-    const step = next(row, sent);
+    const step = nextRowAction(row, sent);
     try {
-      if (step === 'missing') throw missing(row, sent);
+      if (step === 'missing') throw missingRowError(row, sent);
       if (step === 'publish' && row.problem !== undefined) throw row.problem;
       if (step === 'publish') {
         // After the lease, another relay may publish later rows, so a later confirmation must not count.
@@ -148,11 +148,11 @@ async function publishRun(
         await withTimeLimit(
           clock,
           limitMs,
-          async () => publisher.publish(await load(row, payloads)),
-          () => timedOut(limitMs),
+          async () => publisher.publish(await loadRowMessage(row, payloads)),
+          () => publishTimeoutError(limitMs),
         );
         ids.push(row.id);
-        recordPublished(storeTime(ports, held) - row.createdMs);
+        recordPublished(storeNowMs(ports, held) - row.createdMs);
       }
     } catch (error) {
       recordFailure(error);
@@ -163,7 +163,7 @@ async function publishRun(
   return { sent, ids, isCut: false };
 }
 
-function report(
+function reportRowFailure(
   log: Log,
   ref: StreamRef,
   { number, error }: Readonly<{ number: number; error: unknown }>,
@@ -195,14 +195,14 @@ function report(
   });
 }
 
-const storeTime = ({ clock }: DrainPorts, { storeOffsetMs }: Held): number =>
+const storeNowMs = ({ clock }: DrainPorts, { storeOffsetMs }: HeldLease): number =>
   clock.monotonic() + storeOffsetMs;
 
 /** Permanent, because only an operator deletes a pending row and only an operator can decide to skip it. */
-const missing = ({ place }: StreamRow, sent: number): PermanentError =>
+const missingRowError = ({ place }: StreamRow, sent: number): PermanentError =>
   new PermanentError(
     'OUTBOX_ROW_MISSING',
     `The outbox row with number ${place.after} is missing, and the last published number is ${sent}. Run "outbox skip" to continue without it.`,
   );
-const timedOut = (ms: number): TransientError =>
+const publishTimeoutError = (ms: number): TransientError =>
   new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${Math.ceil(ms)} ms.`);

@@ -4,15 +4,15 @@
  */
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
-import { checkOptions, required, type Shape, text, whole } from '../core/options.ts';
+import { checkOptions, required, type Shape, text, integer } from '../core/options.ts';
 import { drain } from './drain.ts';
-import { load } from './large.ts';
+import { loadRowMessage } from './large.ts';
 import type { StreamRow } from './outbox-store.ts';
 import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { Row, StreamRef } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';
 
-type Numbers = Readonly<{ from: number; to: number }>;
+type NumberRange = Readonly<{ from: number; to: number }>;
 
 /** Fills a gap in an ordered stream from its publisher's outbox. */
 export type GapRepair = Readonly<{
@@ -20,13 +20,13 @@ export type GapRepair = Readonly<{
    * Republishes the messages in this range that the outbox still has, and returns their numbers. One call handles up to
    * 1,000 rows or about 20 seconds of work. Rejects with TransientError if the store or Pub/Sub is unavailable.
    */
-  republish(key: string, range: Numbers): Promise<readonly number[]>;
+  republish(key: string, range: NumberRange): Promise<readonly number[]>;
 }>;
 
-/** A call returns after this many rows or `LIMIT_MS`. The next call handles the rest. */
-const ROWS = 1_000;
-const LIMIT_MS = 20_000;
-const NUMBERS_SHAPE: Shape<Numbers> = { from: required(whole(1)), to: required(whole(1)) };
+/** A call returns after this many rows or `MAX_CALL_MS`. The next call handles the rest. */
+const MAX_ROWS_PER_CALL = 1_000;
+const MAX_CALL_MS = 20_000;
+const RANGE_SHAPE: Shape<NumberRange> = { from: required(integer(1)), to: required(integer(1)) };
 
 /**
  * Repairs the stream of the key's current counter. Pending rows are published in order, as the relay would. If that is
@@ -38,46 +38,48 @@ export function gapRepair(ports: DrainPorts): GapRepair {
   return {
     async republish(key, range) {
       text('key', key);
-      checkOptions<Numbers>(range, NUMBERS_SHAPE, 'range');
+      checkOptions<NumberRange>(range, RANGE_SHAPE, 'range');
       const { from, to } = range;
       const ref = await store.streamOf(key);
       if (ref === undefined) return [];
-      const until = clock.monotonic() + LIMIT_MS;
-      const done: number[] = [];
-      const isOver = (): boolean => clock.monotonic() >= until;
-      let fresh: number | undefined;
+      const deadline = clock.monotonic() + MAX_CALL_MS;
+      const republished: number[] = [];
+      const isOver = (): boolean => clock.monotonic() >= deadline;
+      let lastSent: number | undefined;
       const pages = readPages<StreamRow>(pageSize, async (last, limit) => {
         const number = last?.place.number ?? from - 1;
-        return number < to && done.length < ROWS ? store.after(ref, number, limit, MAX_PAGE_BYTES) : [];
+        return number < to && republished.length < MAX_ROWS_PER_CALL
+          ? store.after(ref, number, limit, MAX_PAGE_BYTES)
+          : [];
       });
       for await (const rows of pages) {
         for (const row of rows) {
           const { number } = row.place;
-          if (number > to || done.length >= ROWS || isOver()) return done;
+          if (number > to || republished.length >= MAX_ROWS_PER_CALL || isOver()) return republished;
           if (row.isSent) {
-            if (row.problem === undefined && (await published(ports, row))) done.push(number);
+            if (row.problem === undefined && (await tryPublish(ports, row))) republished.push(number);
           } else {
-            fresh ??= await drained(ports, ref);
-            if (number > fresh) throw stillPending(key, number);
-            done.push(number);
+            lastSent ??= await drainStream(ports, ref);
+            if (number > lastSent) throw stillPendingError(key, number);
+            republished.push(number);
           }
         }
       }
-      return done;
+      return republished;
     },
   };
 }
 
-const stillPending = (key: string, number: number): TransientError =>
+const stillPendingError = (key: string, number: number): TransientError =>
   new TransientError(
     'OUTBOX_PENDING',
     `Sequence ${number} of sequenceKey ${identifierHash(key)} is still waiting in the outbox.`,
   );
 
 /** Drains the stream and returns its last published number. */
-async function drained(ports: DrainPorts, ref: StreamRef): Promise<number> {
+async function drainStream(ports: DrainPorts, ref: StreamRef): Promise<number> {
   const controller = new AbortController();
-  const cancel = ports.clock.after(LIMIT_MS, () => controller.abort());
+  const cancel = ports.clock.after(MAX_CALL_MS, () => controller.abort());
   try {
     return (await drain(ports, ref, controller.signal)).sent;
   } finally {
@@ -86,9 +88,9 @@ async function drained(ports: DrainPorts, ref: StreamRef): Promise<number> {
 }
 
 /** Returns false after a permanent failure. That number stays a gap, and the others are still repaired. */
-async function published({ publisher, payloads }: DrainPorts, row: Row): Promise<boolean> {
+async function tryPublish({ publisher, payloads }: DrainPorts, row: Row): Promise<boolean> {
   try {
-    await publisher.publish(await load(row, payloads));
+    await publisher.publish(await loadRowMessage(row, payloads));
     return true;
   } catch (error) {
     if (error instanceof PermanentError) return false;

@@ -13,12 +13,12 @@ import { outgoingOf, type Row, type RowLimits, rowOf } from './rows.ts';
  * With the payload store's `KEEP_MS`, this makes 90 days. A row that is still pending then fails with
  * `PAYLOAD_MISSING`.
  */
-const NEEDED_MS = 30 * 86_400_000;
+const PAYLOAD_NEEDED_MS = 30 * 86_400_000;
 
 /** A placeholder with the length of a row ID. */
-const ID = 'i'.repeat(43);
+const PLACEHOLDER_ID = 'i'.repeat(43);
 /** Room for the sequence attributes: a key and an epoch of 1,024 bytes each, and a number. */
-const PLACE_BYTES = 3_000;
+const SEQUENCE_ATTRIBUTE_BYTES = 3_000;
 
 /** Stores the message's data in the payload store. Returns undefined if the message fits a row. */
 export async function offload(
@@ -28,19 +28,19 @@ export async function offload(
   limits: RowLimits,
 ): Promise<PayloadRef | undefined> {
   if (!isLarge(message, limits)) return undefined;
-  return payloads.put(owner, message.data, limits.nowMs + NEEDED_MS);
+  return payloads.put(owner, message.data, limits.nowMs + PAYLOAD_NEEDED_MS);
 }
 
 /** Returns whether the message is too large for a row. Throws PermanentError for an invalid message. */
 export function isLarge(message: OutgoingMessage, limits: RowLimits): boolean {
-  const row = rowOf(ID, message, { ...limits, maxMessageBytes: Infinity });
-  return row.message.length + PLACE_BYTES > limits.maxMessageBytes;
+  const row = rowOf(PLACEHOLDER_ID, message, { ...limits, maxMessageBytes: Infinity });
+  return row.message.length + SEQUENCE_ATTRIBUTE_BYTES > limits.maxMessageBytes;
 }
 
 /**
  * Returns the row's message with its data. Rejects with TransientError if the payload store is unavailable or missing.
  */
-export async function load(row: Row, payloads: PayloadStore | undefined): Promise<OutgoingMessage> {
+export async function loadRowMessage(row: Row, payloads: PayloadStore | undefined): Promise<OutgoingMessage> {
   const outgoing = outgoingOf(row);
   if (row.payload === undefined) return outgoing;
   if (payloads !== undefined) return { ...outgoing, data: await payloads.get(row.payload) };

@@ -35,7 +35,7 @@ export async function runPasses(
     cancelSecondPass = clock.after(VISIBILITY_DELAY_MS, wake);
   };
   const removeAbortHandler = onAbort(signal, wake);
-  const watching = tail?.watch(onCommit, { clock, log, signal });
+  const tailTask = tail?.watch(onCommit, { clock, log, signal });
   while (!signal.aborted) {
     wakeUp = new AbortController();
     const isBehind = await untraced(pass);
@@ -46,7 +46,7 @@ export async function runPasses(
       backoffMs > 0 && sleep(clock, backoffMs, signal),
     ]);
   }
-  await watching;
+  await tailTask;
   cancelSecondPass?.();
   removeAbortHandler();
 }

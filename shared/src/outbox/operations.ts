@@ -1,20 +1,20 @@
 /** The operator commands `resume` and `skip` for a blocked outbox stream. Each is one conditional write. */
 import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
-import { availabilityOf, next } from './decide.ts';
+import { availabilityOf, nextRowAction } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';
 
 type Change = Readonly<{ state: Partial<StreamWrite>; skipped: readonly string[] }>;
 
 /** How many write conflicts a command tolerates. */
-const ROUNDS = 10;
+const MAX_ATTEMPTS = 10;
 
 /** Unblocks the stream, which then retries the blocking row. Returns false if it was not blocked. */
 export async function resume(store: RelayStore, stream: string | StreamRef): Promise<boolean> {
   const change = async (state: StreamState) =>
     state.blocked === undefined ? undefined : { state: {}, skipped: [] };
-  return (await changed(store, stream, change)) !== undefined;
+  return (await updateStream(store, stream, change)) !== undefined;
 }
 
 /**
@@ -27,58 +27,61 @@ export async function skip(
   stream: string | StreamRef,
   number?: number,
 ): Promise<number | undefined> {
-  const written = await changed(store, stream, async (state, ref, isBusy) => {
+  const written = await updateStream(store, stream, async (state, ref, isBusy) => {
     if (number !== undefined && number <= state.sent) return undefined;
     const [row] = await store.after(ref, state.sent, 1);
-    const isMissing = row !== undefined && next(row, state.sent) === 'missing';
-    const at = isMissing ? row.place.after : row?.place.number;
+    const isMissing = row !== undefined && nextRowAction(row, state.sent) === 'missing';
+    const stuckNumber = isMissing ? row.place.after : row?.place.number;
     const isRetried = state.blocked === undefined && state.attempts > 0 && row?.problem === undefined;
-    if (number !== undefined && isRetried && isBusy) throw beingPublished(ref);
-    const isStuck = state.blocked?.number === at || (number !== undefined && isRetried);
-    const isBlocked = isMissing || (at !== undefined && isStuck);
-    if (number !== undefined && (!isBlocked || at !== number))
-      throw notThere(ref, number, isBlocked ? at : undefined);
-    if (!isBlocked || at === undefined) return undefined;
-    return { state: { sent: at }, skipped: isMissing || row === undefined ? [] : [row.id] };
+    if (number !== undefined && isRetried && isBusy) throw beingPublishedError(ref);
+    const isStuck = state.blocked?.number === stuckNumber || (number !== undefined && isRetried);
+    const isBlocked = isMissing || (stuckNumber !== undefined && isStuck);
+    if (number !== undefined && (!isBlocked || stuckNumber !== number))
+      throw notBlockedError(ref, number, isBlocked ? stuckNumber : undefined);
+    if (!isBlocked || stuckNumber === undefined) return undefined;
+    return { state: { sent: stuckNumber }, skipped: isMissing || row === undefined ? [] : [row.id] };
   });
   return written?.sent;
 }
 
 /** Returns the write, or undefined if there was nothing to change. */
-async function changed(
+async function updateStream(
   store: RelayStore,
   stream: string | StreamRef,
   change: (state: StreamState, ref: StreamRef, isBusy: boolean) => Promise<Change | undefined>,
 ): Promise<StreamWrite | undefined> {
   const ref = typeof stream === 'string' ? await store.streamOf(stream) : stream;
   if (ref === undefined) return undefined;
-  for (let round = 0; round < ROUNDS; round += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const view = await store.readStream(ref);
     const { state, version } = view;
-    const wanted = state && (await change(state, ref, availabilityOf(view) === 'busy'));
-    if (state === undefined || wanted === undefined) return undefined;
+    const requestedChange = state && (await change(state, ref, availabilityOf(view) === 'busy'));
+    if (state === undefined || requestedChange === undefined) return undefined;
     const { untilMs: _until, ...before } = state;
-    const open = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
-    const write: StreamWrite = { ...before, ...open, ...wanted.state };
-    if ((await store.writeStream(ref, version, write, wanted.skipped, { isSkipped: true })) !== undefined)
+    const unblocked = { blocked: undefined, attempts: 0, nextTryMs: 0, owner: undefined, leaseMs: 0 };
+    const write: StreamWrite = { ...before, ...unblocked, ...requestedChange.state };
+    if (
+      (await store.writeStream(ref, version, write, requestedChange.skipped, { isSkipped: true })) !==
+      undefined
+    )
       return write;
   }
   throw storeUnavailable(
-    `Could not update outbox stream ${shown(ref)} after ${ROUNDS} write conflicts. Try again.`,
+    `Could not update outbox stream ${hashedKeyOf(ref)} after ${MAX_ATTEMPTS} write conflicts. Try again.`,
   );
 }
 
-const notThere = (ref: StreamRef, number: number, at: number | undefined): PermanentError =>
+const notBlockedError = (ref: StreamRef, number: number, stuckNumber: number | undefined): PermanentError =>
   new PermanentError(
     'STREAM_NOT_BLOCKED',
-    `Outbox stream ${shown(ref)} is not blocked at ${number}. ` +
-      (at === undefined ? 'It has no row to skip.' : `It is blocked at ${at}.`),
+    `Outbox stream ${hashedKeyOf(ref)} is not blocked at ${number}. ` +
+      (stuckNumber === undefined ? 'It has no row to skip.' : `It is blocked at ${stuckNumber}.`),
   );
 
-const beingPublished = (ref: StreamRef): PermanentError =>
+const beingPublishedError = (ref: StreamRef): PermanentError =>
   new PermanentError(
     'STREAM_NOT_BLOCKED',
-    `A relay is publishing outbox stream ${shown(ref)} right now. Try again when that attempt has ended.`,
+    `A relay is publishing outbox stream ${hashedKeyOf(ref)} right now. Try again when that attempt has ended.`,
   );
 
-const shown = ({ key }: StreamRef): string => identifierHash(key);
+const hashedKeyOf = ({ key }: StreamRef): string => identifierHash(key);

@@ -10,7 +10,7 @@
  */
 import type { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
-import type { Place, Row, StreamRef } from './rows.ts';
+import type { StreamPosition, Row, StreamRef } from './rows.ts';
 
 export type CounterHead = Readonly<{
   epoch: string;
@@ -20,10 +20,10 @@ export type CounterHead = Readonly<{
   outboxed: number;
 }>;
 
-export type Written = Readonly<{
+export type CommittedSlot = Readonly<{
   /** How many rows the slot has. */
   count: number;
-  place?: Place;
+  place?: StreamPosition;
 }>;
 
 /** `Tx` is the store's transaction. */
@@ -45,7 +45,7 @@ export type OutboxWriter<Tx> = Readonly<{
     firstRow: string,
     key: string | undefined,
     isUnique?: boolean,
-  ): Promise<Readonly<{ committed?: Written; head?: CounterHead; transactionId?: string | undefined }>>;
+  ): Promise<Readonly<{ committed?: CommittedSlot; head?: CounterHead; transactionId?: string | undefined }>>;
   /**
    * Creates the rows as pending with the store's commit time, and moves the counter to `head`. `head.isNew` creates the
    * counter. `lease` reserves unordered rows for their writer. In a group, only the first row is due and leased.
@@ -104,7 +104,7 @@ export type StreamView = Readonly<{
 
 export type StreamRow = Row &
   Readonly<{
-    place: Place;
+    place: StreamPosition;
     isSent: boolean;
     /** An operator skipped the row, so it counts as sent. Only Desk reads this flag, and Postgres does not store it. */
     isSkipped?: true;
@@ -125,7 +125,7 @@ export type PendingRow = Readonly<{
   dueMs: number;
   /** The earliest time at which an unordered row may be leased. */
   freeMs: number;
-  place?: Place;
+  place?: StreamPosition;
   /** Set if the entry is a parked stream. */
   stream?: StreamRef;
   /** Set if the entry is unreadable. It does not delay other streams. */
@@ -140,14 +140,14 @@ type PendingPage = Readonly<{
   readMs: number;
 }>;
 
-export type LookedRow = Readonly<{
+export type RowStatus = Readonly<{
   createdMs: number;
   nowMs: number;
   /** True if a pass would find the row. False if it is parked or is not the first row of its group. */
   isSelected: boolean;
   /** Its writer still has the lease that came with the commit. */
   isWriters: boolean;
-  place?: Place;
+  place?: StreamPosition;
 }>;
 
 type FirstRow = Readonly<{
@@ -215,12 +215,12 @@ export type RelayStore = Readonly<{
   /**
    * Returns a pending row's times and lease status, or undefined if it is not pending. The read is strongly consistent.
    */
-  look(id: string): Promise<LookedRow | undefined>;
+  look(id: string): Promise<RowStatus | undefined>;
   /**
    * Leases an unordered row together with its group. Returns undefined if the row is missing, not pending, not due or
    * leased by another owner. With `fromWriter`, it takes over the lease that the writer got with its commit.
    */
-  claim(id: string, owner: string, leaseMs: number, how?: Takeover): Promise<ClaimedRow | undefined>;
+  claim(id: string, owner: string, leaseMs: number, options?: Takeover): Promise<ClaimedRow | undefined>;
   /** Marks rows as sent, regardless of who has leased them. Missing rows are ignored. */
   markSent(ids: readonly string[]): Promise<void>;
   /** Deletes the published rows of a group. Missing rows are ignored. */
@@ -232,7 +232,7 @@ export type RelayStore = Readonly<{
   reschedule(
     id: string,
     version: string | undefined,
-    how: Readonly<{ attempts: number; nextTryMs: number }> | Readonly<{ code: string; text: string }>,
+    options: Readonly<{ attempts: number; nextTryMs: number }> | Readonly<{ code: string; text: string }>,
     group?: Readonly<{ removed: readonly string[]; next: string }>,
   ): Promise<void>;
   /** Returns the status of the first row whose ID has this prefix, or undefined. The read is strongly consistent. */

@@ -12,11 +12,11 @@ import { consoleLog } from '../core/log.ts';
 import { LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
-import { callsOf, checkAdd, checkId } from './calls.ts';
+import { createCallTracker, checkAdd, checkId } from './calls.ts';
 import { offload } from './large.ts';
-import type { CounterHead, OutboxWriter, Written } from './outbox-store.ts';
+import type { CounterHead, OutboxWriter, CommittedSlot } from './outbox-store.ts';
 import type { Relay } from './relay.ts';
-import { type Place, type Row, type RowLimits, rowOf } from './rows.ts';
+import { type StreamPosition, type Row, type RowLimits, rowOf } from './rows.ts';
 import {
   anyText,
   callable,
@@ -27,7 +27,7 @@ import {
   port,
   type Shape,
   text,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 export type OutboxOptions = Readonly<{
@@ -149,7 +149,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     relay: port(['flush', 'sweep'], 'a relay, for example relay(store, publisher)'),
     payloads: somePayloads,
     clock: aClock,
-    maxBytes: whole(1),
+    maxBytes: integer(1),
     newId: callable,
     projectId: text,
   });
@@ -161,8 +161,8 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     project,
     nowMs: clock.now(),
   });
-  const apart = new WeakMap<OutgoingMessage, PayloadRef>();
-  const calls = callsOf<Tx>(newId, writer.neverReruns);
+  const offloadedPayloads = new WeakMap<OutgoingMessage, PayloadRef>();
+  const trackCall = createCallTracker<Tx>(newId, writer.neverReruns);
   let hasWarned = false;
   const warnOfOrderingKey = (messages: readonly OutgoingMessage[]): void => {
     if (hasWarned || !messages.some(({ orderingKey }) => orderingKey)) return;
@@ -179,7 +179,7 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
     const { sequenceKey, id } = slot;
     if (sequenceKey !== undefined) checkSequenceKey(sequenceKey);
     if (id !== undefined) checkId(id);
-    const { call, isLatest } = calls(transaction, slot);
+    const { call, isLatest } = trackCall(transaction, slot);
     const rowId = (index: number): string =>
       hashOf('outbox', sequenceKey ?? '', sequenceKey === undefined ? '' : 'key', call, String(index));
     const isUnique = id === undefined && writer.neverReruns === true;
@@ -196,11 +196,11 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
         checkAdd(isAdded, isLatest(), messages.length);
         if (committed !== undefined) {
           isAdded = true;
-          return repeated(committed, rowId, relay);
+          return toRepeatResult(committed, rowId, relay);
         }
         const limits = limitsNow(options.projectId ?? writer.project());
-        const rowAt = (message: OutgoingMessage, index: number, place?: Place): Row =>
-          rowOf(rowId(index), message, limits, place, apart.get(message));
+        const rowAt = (message: OutgoingMessage, index: number, place?: StreamPosition): Row =>
+          rowOf(rowId(index), message, limits, place, offloadedPayloads.get(message));
         if (sequenceKey === undefined) {
           const rows = messages.map((message, index) => rowAt(message, index));
           warnOfOrderingKey(messages);
@@ -217,9 +217,9 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
           return rowAt(message, index, { ...place, after });
         });
         const end = next + messages.length;
-        const moved = { key: sequenceKey, epoch, next: end, outboxed: end - 1, isNew: head === undefined };
+        const newHead = { key: sequenceKey, epoch, next: end, outboxed: end - 1, isNew: head === undefined };
         isAdded = true;
-        writer.writeSlot(transaction, { rows, head: moved, transactionId });
+        writer.writeSlot(transaction, { rows, head: newHead, transactionId });
         const numbers = rows.map((_, index) => next + index);
         return {
           numbers,
@@ -240,15 +240,15 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
           message,
           limitsNow(ANY_PROJECT),
         );
-        if (ref !== undefined) apart.set(message, ref);
+        if (ref !== undefined) offloadedPayloads.set(message, ref);
       }
     },
     async reserve(transaction, slot) {
       writer.checkReserve?.(transaction);
       return reserve(transaction, slot);
     },
-    async send(transaction, given, slot = {}) {
-      const messages: readonly OutgoingMessage[] = Array.isArray(given) ? given : [given];
+    async send(transaction, oneOrMany, slot = {}) {
+      const messages: readonly OutgoingMessage[] = Array.isArray(oneOrMany) ? oneOrMany : [oneOrMany];
       for (const message of messages) isObject('message', message);
       checkOptions<SlotOptions>(slot, SLOT_SHAPE);
       const add = async (): Promise<Added> => (await reserve(transaction, slot)).add(...messages);
@@ -257,8 +257,8 @@ export function outbox<Tx extends object>(writer: OutboxWriter<Tx>, options: Out
   };
 }
 
-function repeated(
-  { place, count }: Written,
+function toRepeatResult(
+  { place, count }: CommittedSlot,
   rowId: (index: number) => string,
   relay: Relay | undefined,
 ): Added {

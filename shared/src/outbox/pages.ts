@@ -8,8 +8,8 @@ export const isLastPage = (rows: readonly Row[], limit: number): boolean =>
   rows.length < limit && rows.reduce((sum, { message }) => sum + message.length, 0) < MAX_PAGE_BYTES;
 
 /** How many rows to read after these. Firestore cannot limit a query in bytes, so the last page serves as an estimate. */
-export function limitAfter(rows: readonly Row[], pageSize: number): number {
-  const largest = rows.reduce((most, { message }) => Math.max(most, message.length), 1);
+export function nextPageLimit(rows: readonly Row[], pageSize: number): number {
+  const largest = rows.reduce((max, { message }) => Math.max(max, message.length), 1);
   return Math.min(pageSize, Math.ceil(MAX_PAGE_BYTES / largest));
 }
 
@@ -19,7 +19,7 @@ export async function* readPages<Found extends Row>(
   read: (last: Found | undefined, limit: number) => Promise<readonly Found[]>,
 ): AsyncGenerator<readonly Found[]> {
   let rows: readonly Found[] = [];
-  for (let limit = pageSize; ; limit = limitAfter(rows, pageSize)) {
+  for (let limit = pageSize; ; limit = nextPageLimit(rows, pageSize)) {
     const last = rows.at(-1);
     try {
       rows = await read(last, limit);

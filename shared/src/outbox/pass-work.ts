@@ -33,20 +33,20 @@ export const withinPass = <Result>(
   clock: Clock,
   { signal, deadline = Infinity }: PassContext,
   limitMs: number,
-  work: (limited: AbortSignal) => Promise<Result>,
+  work: (limitedSignal: AbortSignal) => Promise<Result>,
 ): Promise<Result> => withSignal(clock, Math.min(limitMs, deadline - clock.monotonic()), signal, work);
 
 /** If `work` rejects, logs and counts the error and returns undefined. The next pass tries again. */
-export async function attempt<Result>(
+export async function tryOrLog<Result>(
   log: Log,
   fields: Readonly<Record<string, string>>,
-  failed: (error: unknown) => void,
+  onFailure: (error: unknown) => void,
   work: () => Promise<Result>,
 ): Promise<Result | undefined> {
   try {
     return await work();
   } catch (error) {
-    failed(error);
+    onFailure(error);
     const failure = { event: 'outbox_relay_failed', code: codeOf(error), error: textOf(error) };
     log.warn('Could not relay outbox rows. A later pass will try again.', { ...fields, ...failure });
     return undefined;

@@ -7,10 +7,10 @@
  * drained in time slices.
  */
 import { codeOf } from '../core/errors.ts';
-import { drain, type Drained } from './drain.ts';
-import { type UnorderedAnswer, publishUnordered } from './unordered-rows.ts';
+import { drain, type DrainResult } from './drain.ts';
+import { type UnorderedResult, publishUnordered } from './unordered-rows.ts';
 import type { PendingRow } from './outbox-store.ts';
-import { inParallel, type PassContext, attempt, withinPass } from './pass-work.ts';
+import { inParallel, type PassContext, tryOrLog, withinPass } from './pass-work.ts';
 import type { StreamRef } from './rows.ts';
 import { type DrainPorts, park } from './stream-lease.ts';
 import type { Swept, Tally } from '../core/sweep.ts';
@@ -30,28 +30,28 @@ type Blocked = {
 export type OutboxSwept = Swept<Blocked>;
 
 /** For each waiting row or stream: its commit time, and how long it counts as waiting if no pass sees it. */
-export type Waiting = Map<string, Readonly<{ createdMs: number; untilMs: number }>>;
+export type WaitingEntries = Map<string, Readonly<{ createdMs: number; untilMs: number }>>;
 
 /**
  * Firestore ends a transaction after 270 s: https://cloud.google.com/firestore/quotas#writes_and_transactions. A row
  * that is not visible in a read yet may be stamped so much earlier at most; the rest is for rounding.
  */
-const LAG_MS = 300_000;
+const MAX_COMMIT_LAG_MS = 300_000;
 /** The bound is written only if it moves by at least this much. */
-const STEP_MS = 60_000;
+const MIN_BOUND_STEP_MS = 60_000;
 /** The rows per read across all shards, and the minimum per shard. */
-const PAGES = 400;
-const LEAST_PAGE = 25;
+const ROWS_PER_READ = 400;
+const MIN_ROWS_PER_SHARD = 25;
 /** How long a stream is drained before other streams are. */
-const TURN_MS = 10_000;
+const TIME_SLICE_MS = 10_000;
 /** Each pass reads all due rows. A loop that began anew after every turn would do little else in a large backlog. */
 const READS_PER_PUBLISH = 20;
 /** A row that cannot be read waits for a deployment that can. */
-const UNREADABLE_PAUSE_MS = 600_000;
+const UNREADABLE_RETRY_MS = 600_000;
 /** How many rows one commit parks. */
-const PARKED_AT_ONCE = 400;
+const PARK_BATCH_SIZE = 400;
 
-type Stream = {
+type StreamProgress = {
   readonly ref: StreamRef;
   /** The last number that this pass has seen. Later rows are left to the next pass. */
   upTo: number;
@@ -59,7 +59,7 @@ type Stream = {
   /** Its time slice ended before all its rows were published. */
   isCut: boolean;
   /** How its last time slice ended. Undefined after an error or before the first slice. */
-  kind: Drained['kind'] | undefined;
+  kind: DrainResult['kind'] | undefined;
   isUnreadable: boolean;
   isOver: boolean;
   /** The commit time of the first row in its last time slice. */
@@ -67,43 +67,43 @@ type Stream = {
 };
 
 /** How far a shard was read. */
-type Reading = { after: string | undefined; lastMs: number };
+type ShardCursor = { after: string | undefined; lastMs: number };
 
 /**
  * With `isLoop`, the pass leaves the rest of long streams to the next pass (`hasBacklog`), which also sees newer
  * commits. A deadline could not do that, because a long stream fills the first page of every pass. Rejects with
  * `STORE_UNAVAILABLE` if the store is unavailable.
  */
-export async function passOver(
+export async function runRelayPass(
   ports: DrainPorts,
   context: PassContext,
-  waiting: Waiting,
+  waiting: WaitingEntries,
   { isLoop = false } = {},
 ): Promise<Readonly<{ swept: OutboxSwept; hasBacklog: boolean }>> {
   const { store, clock, log, retryMaxMs } = ports;
   const { signal, deadline = Infinity } = context;
   const total: Tally<Blocked> = { due: 0, done: 0, failed: 0, isWhole: false, blocked: 0 };
   const isOver = (): boolean => signal.aborted || clock.monotonic() >= deadline;
-  const streams = new Map<string, Stream>();
-  const unordered = new Map<string, UnorderedAnswer | undefined>();
-  const moved = new Set<string>();
+  const streams = new Map<string, StreamProgress>();
+  const unordered = new Map<string, UnorderedResult | undefined>();
+  const parkedIds = new Set<string>();
   const unreadable = new Set<string>();
-  const failed = (): void => void (total.failed += 1);
-  const streamOf = ({ place, stream = place }: PendingRow): Stream | undefined =>
+  const countFailure = (): void => void (total.failed += 1);
+  const streamOf = ({ place, stream = place }: PendingRow): StreamProgress | undefined =>
     stream && streams.get(nameOf(stream));
 
-  const relayStream = async (stream: Stream): Promise<void> => {
+  const relayStream = async (stream: StreamProgress): Promise<void> => {
     stream.isCut = false;
     const { ref } = stream;
-    const turn = (limited: AbortSignal): Promise<Drained> => drain(ports, ref, limited);
-    const drained = await attempt(
+    const drainSlice = (limitedSignal: AbortSignal): Promise<DrainResult> => drain(ports, ref, limitedSignal);
+    const drained = await tryOrLog(
       log,
       { sequenceKey: ref.key },
       (error) => {
-        failed();
+        countFailure();
         stream.isUnreadable = isUnreadable(error);
       },
-      () => withinPass(clock, context, TURN_MS, turn),
+      () => withinPass(clock, context, TIME_SLICE_MS, drainSlice),
     );
     stream.kind = drained?.kind;
     stream.isOver = drained?.isOver === true;
@@ -116,27 +116,27 @@ export async function passOver(
     if (drained.kind === 'failed') total.failed += 1;
   };
   const relayRow = async (id: string): Promise<void> => {
-    const fails = (error: unknown): void => {
-      failed();
+    const onRowFailure = (error: unknown): void => {
+      countFailure();
       if (isUnreadable(error)) unreadable.add(id);
     };
-    const how = await attempt(log, { row: id }, fails, () =>
-      withinPass(clock, context, ports.leaseMs, (limited) =>
-        publishUnordered(ports, id, { signal: limited }),
+    const rowResult = await tryOrLog(log, { row: id }, onRowFailure, () =>
+      withinPass(clock, context, ports.leaseMs, (limitedSignal) =>
+        publishUnordered(ports, id, { signal: limitedSignal }),
       ),
     );
-    unordered.set(id, how);
-    if (how === 'sent') total.done += 1;
-    if (how === 'failed') total.failed += 1;
+    unordered.set(id, rowResult);
+    if (rowResult === 'sent') total.done += 1;
+    if (rowResult === 'failed') total.failed += 1;
   };
-  const refuse = (problem: Error) => attempt(log, {}, failed, () => Promise.reject(problem));
+  const reportUnreadable = (problem: Error) => tryOrLog(log, {}, countFailure, () => Promise.reject(problem));
   const jobOf = (row: PendingRow, readMs: number): (() => Promise<unknown>) | undefined => {
     const { id, place, stream: ref = place, problem } = row;
-    if (problem !== undefined) return () => refuse(problem);
+    if (problem !== undefined) return () => reportUnreadable(problem);
     if (ref === undefined) return row.freeMs > readMs ? undefined : () => relayRow(id);
-    const known = streams.get(nameOf(ref));
-    if (known !== undefined) {
-      known.upTo = Math.max(known.upTo, place?.number ?? 0);
+    const existing = streams.get(nameOf(ref));
+    if (existing !== undefined) {
+      existing.upTo = Math.max(existing.upTo, place?.number ?? 0);
       return undefined;
     }
     const upTo = place?.number ?? 0;
@@ -161,24 +161,26 @@ export async function passOver(
     );
     await inParallel(
       stuck.map((row) => async () => {
-        await attempt(log, { row: row.id }, failed, () => store.defer(row, readMs + UNREADABLE_PAUSE_MS));
+        await tryOrLog(log, { row: row.id }, countFailure, () =>
+          store.defer(row, readMs + UNREADABLE_RETRY_MS),
+        );
       }),
     );
   };
   const parkBlocked = async (rows: readonly PendingRow[]): Promise<void> => {
-    const behind = new Map<Stream, PendingRow[]>();
+    const rowsToPark = new Map<StreamProgress, PendingRow[]>();
     for (const row of rows) {
       const stream = row.place && streamOf(row);
       if (stream === undefined || !isBlocked(stream) || (row.place?.number ?? 0) <= stream.sent) continue;
-      behind.set(stream, [...(behind.get(stream) ?? []), row]);
+      rowsToPark.set(stream, [...(rowsToPark.get(stream) ?? []), row]);
     }
     await inParallel(
-      [...behind].map(([{ ref }, all]) => async () => {
-        for (let from = 0; from < all.length; from += PARKED_AT_ONCE) {
-          const some = all.slice(from, from + PARKED_AT_ONCE);
+      [...rowsToPark].map(([{ ref }, streamRows]) => async () => {
+        for (let from = 0; from < streamRows.length; from += PARK_BATCH_SIZE) {
+          const batch = streamRows.slice(from, from + PARK_BATCH_SIZE);
           const fields = { sequenceKey: ref.key };
-          if ((await attempt(log, fields, failed, () => park(ports, ref, some))) !== true) return;
-          for (const { id } of some) moved.add(id);
+          if ((await tryOrLog(log, fields, countFailure, () => park(ports, ref, batch))) !== true) return;
+          for (const { id } of batch) parkedIds.add(id);
         }
       }),
     );
@@ -193,19 +195,19 @@ export async function passOver(
    * A row that may still be due at the same time keeps the bound below it. A parked stream's entry is known to have
    * moved only after a failure or after unparking.
    */
-  const isGone = (row: PendingRow): boolean => {
+  const isNoLongerDue = (row: PendingRow): boolean => {
     if (row.stream !== undefined) {
       const stream = streamOf(row);
       return stream !== undefined && (stream.isOver || stream.kind === 'failed' || stream.kind === 'blocked');
     }
-    return isDone(row) || moved.has(row.id) || unordered.get(row.id) === 'failed';
+    return isDone(row) || parkedIds.has(row.id) || unordered.get(row.id) === 'failed';
   };
   const createdMsOf = (row: PendingRow): number | undefined => {
     const stream = row.stream && streamOf(row);
     const isTried = stream?.kind !== undefined && stream.kind !== 'waiting' && stream.kind !== 'busy';
     return isTried ? stream.createdMs : row.createdMs;
   };
-  const remember = (row: PendingRow, readMs: number): void => {
+  const trackWaiting = (row: PendingRow, readMs: number): void => {
     const name = row.place ?? row.stream;
     const key = name === undefined ? row.id : nameOf(name);
     if (isDone(row)) return void waiting.delete(key);
@@ -217,13 +219,14 @@ export async function passOver(
   let bound = Infinity;
   let readMs = 0;
   let startMs: number | undefined;
-  const open = new Map<number, Reading>();
-  for (let shard = 0; shard < store.shards; shard += 1) open.set(shard, { after: undefined, lastMs: from });
+  const openShards = new Map<number, ShardCursor>();
+  for (let shard = 0; shard < store.shards; shard += 1)
+    openShards.set(shard, { after: undefined, lastMs: from });
   do {
     // A stream's rows are in one shard: when the others are read to their end, it gets their share.
-    const limit = Math.max(Math.ceil(PAGES / open.size), LEAST_PAGE);
+    const limit = Math.max(Math.ceil(ROWS_PER_READ / openShards.size), MIN_ROWS_PER_SHARD);
     const pages = await Promise.all(
-      [...open].map(
+      [...openShards].map(
         async ([shard, { after }]) => [shard, await store.pending(shard, from, after, limit)] as const,
       ),
     );
@@ -243,51 +246,51 @@ export async function passOver(
     await deferUnreadable(rows, readMs);
     total.due += rows.length;
     for (const row of rows) {
-      if (!isGone(row)) bound = Math.min(bound, row.dueMs);
+      if (!isNoLongerDue(row)) bound = Math.min(bound, row.dueMs);
       const createdMs = createdMsOf(row);
       if (createdMs !== undefined) oldestMs = Math.max(oldestMs, readMs - createdMs);
-      remember(row, readMs);
+      trackWaiting(row, readMs);
     }
     unordered.clear();
     for (const [shard, page] of pages) {
-      bound = Math.min(bound, page.readMs - LAG_MS);
+      bound = Math.min(bound, page.readMs - MAX_COMMIT_LAG_MS);
       const lastMs = page.rows.at(-1)?.dueMs ?? from;
-      if (page.next === undefined || lastMs > startMs) open.delete(shard);
-      else open.set(shard, { after: page.next, lastMs });
+      if (page.next === undefined || lastMs > startMs) openShards.delete(shard);
+      else openShards.set(shard, { after: page.next, lastMs });
     }
-  } while (open.size > 0 && !isOver());
+  } while (openShards.size > 0 && !isOver());
   // The unread rows are due no earlier than the last row that was read.
-  for (const { lastMs } of open.values()) bound = Math.min(bound, lastMs);
+  for (const { lastMs } of openShards.values()) bound = Math.min(bound, lastMs);
 
-  const unfinished = (): Stream[] =>
+  const unfinished = (): StreamProgress[] =>
     [...streams.values()].filter(({ isCut, sent, upTo }) => isCut && sent < upTo);
-  for (let rest = unfinished(); rest.length > 0 && !isOver(); rest = unfinished()) {
+  for (let remaining = unfinished(); remaining.length > 0 && !isOver(); remaining = unfinished()) {
     if (isLoop && total.done * READS_PER_PUBLISH >= total.due) break;
     await inParallel(
-      rest.map((stream) => () => relayStream(stream)),
+      remaining.map((stream) => () => relayStream(stream)),
       isOver,
     );
   }
-  total.isWhole = open.size === 0 && !isOver();
+  total.isWhole = openShards.size === 0 && !isOver();
   total.blocked = await store.countBlocked();
-  if (total.isWhole) recordPass(total.blocked, Math.max(oldestMs, oldestOf(waiting, readMs)));
-  if (bound >= from + STEP_MS) await store.raiseBound(bound);
+  if (total.isWhole) recordPass(total.blocked, Math.max(oldestMs, oldestWaitingAgeMs(waiting, readMs)));
+  if (bound >= from + MIN_BOUND_STEP_MS) await store.raiseBound(bound);
   await logUnmigrated(store, log);
   return { swept: total, hasBacklog: unfinished().length > 0 };
 }
 
 /** The stream is blocked or backing off, so its rows can be parked. */
-const isBlocked = ({ kind }: Stream): boolean => kind !== undefined && BLOCKED.has(kind);
-const BLOCKED: ReadonlySet<Drained['kind']> = new Set(['failed', 'waiting', 'blocked']);
+const isBlocked = ({ kind }: StreamProgress): boolean => kind !== undefined && PARKABLE_RESULTS.has(kind);
+const PARKABLE_RESULTS: ReadonlySet<DrainResult['kind']> = new Set(['failed', 'waiting', 'blocked']);
 
 /**
  * Returns the age of the oldest waiting entry. An entry that should have reappeared by now was published by another
  * relay.
  */
-function oldestOf(waiting: Waiting, nowMs: number): number {
+function oldestWaitingAgeMs(waiting: WaitingEntries, nowMs: number): number {
   for (const [name, { untilMs }] of waiting) if (untilMs < nowMs) waiting.delete(name);
   const created = [...waiting.values()].map(({ createdMs }) => createdMs);
-  return created.length === 0 ? 0 : nowMs - created.reduce((least, one) => Math.min(least, one));
+  return created.length === 0 ? 0 : nowMs - created.reduce((earliest, time) => Math.min(earliest, time));
 }
 
 const isUnreadable = (error: unknown): boolean => codeOf(error) === 'UNREADABLE_ROW';

@@ -9,21 +9,21 @@ import { randomUUID } from 'node:crypto';
 import { keyedBatch } from '../async/keyed-batch.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { codeOf, refused, textOf } from '../core/errors.ts';
+import { codeOf, optionError, textOf } from '../core/errors.ts';
 import { consoleLog, type Log, withoutIdentifiers } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { drain } from './drain.ts';
 import { type GapRepair, gapRepair } from './gap-repair.ts';
 import { type OutboxTail, runPasses } from './loop.ts';
-import { publishUnordered, publishOwn } from './unordered-rows.ts';
+import { publishUnordered, publishAfterCommit } from './unordered-rows.ts';
 import { resume, skip } from './operations.ts';
 import type { RelayStore, OutboxFailures } from './outbox-store.ts';
-import { passOver, type OutboxSwept, type Waiting } from './pass.ts';
+import { runRelayPass, type OutboxSwept, type WaitingEntries } from './pass.ts';
 import type { PassContext } from './pass-work.ts';
 import type { Row, StreamRef } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';
-import { tail, type Tailed } from './tail.ts';
+import { publishTriggeredRow, type Tailed } from './tail.ts';
 import {
   callable,
   type Check,
@@ -31,7 +31,7 @@ import {
   checkOptions,
   clock as aClock,
   durationFrom,
-  holding,
+  withProperties,
   listOf,
   log as aLog,
   payloads as somePayloads,
@@ -40,12 +40,12 @@ import {
   required,
   RETRY_SHAPE,
   type RetryPauses,
-  retryPauses,
+  resolveBackoff,
   type Shape,
   objectOf,
   signal as aSignal,
   text,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 export type RelayOptions = Readonly<{
@@ -146,15 +146,15 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
     tail: port(['watch'], 'a log tail, for example postgresTail({ connection })'),
   });
   const { interval = '5s', grace = '500ms', tail: logTail, ...rest } = options;
-  const ports = portsOf(store, publisher, rest);
+  const ports = createDrainPorts(store, publisher, rest);
   const { clock, log } = ports;
   const intervalMs = toMilliseconds(interval, 'interval');
   const graceMs = toMilliseconds(grace, 'grace');
-  const never = new AbortController().signal;
-  const waiting: Waiting = new Map();
+  const neverAborted = new AbortController().signal;
+  const waiting: WaitingEntries = new Map();
 
   /** If `work` rejects, logs the error and returns undefined. */
-  const quietly = async <Result>(
+  const tryOrLogFailure = async <Result>(
     fields: Record<string, string>,
     work: () => Promise<Result>,
   ): Promise<Result | undefined> => {
@@ -169,11 +169,14 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
 
   /** A call that the current run does not cover gets another run, because its rows may be newer. */
   const flushAll = keyedBatch<Flush, Tailed>({
-    async run(_name, flushes, answerEarly) {
+    async run(_name, flushes, resolveEarly) {
       const ref = flushes[0]?.ref;
       if (ref === undefined) return [];
-      const progress = (sent: number): void => answerEarly(({ upTo }) => (upTo <= sent ? 'sent' : undefined));
-      const drained = await quietly({ sequenceKey: ref.key }, () => drain(ports, ref, never, progress));
+      const progress = (sent: number): void =>
+        resolveEarly(({ upTo }) => (upTo <= sent ? 'sent' : undefined));
+      const drained = await tryOrLogFailure({ sequenceKey: ref.key }, () =>
+        drain(ports, ref, neverAborted, progress),
+      );
       const hasFailed = drained === undefined || drained.kind === 'failed';
       return flushes.map(({ upTo }) => {
         if (drained !== undefined && upTo <= drained.sent) return 'sent';
@@ -186,46 +189,46 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
 
   return {
     async flush(ref, upTo) {
-      aRef('ref', ref);
-      whole(0)('upTo', upTo);
+      checkStreamRef('ref', ref);
+      integer(0)('upTo', upTo);
       await flush(ref, upTo);
     },
     async publishRows(rows) {
-      someRows('rows', rows);
-      await quietly({ row: rows[0]?.id ?? '' }, () => publishOwn(ports, rows));
+      checkRows('rows', rows);
+      await tryOrLogFailure({ row: rows[0]?.id ?? '' }, () => publishAfterCommit(ports, rows));
     },
     async flushRows(ids) {
-      someIds('ids', ids);
-      for (const id of ids) await quietly({ row: id }, () => publishUnordered(ports, id));
+      checkRowIds('ids', ids);
+      for (const id of ids) await tryOrLogFailure({ row: id }, () => publishUnordered(ports, id));
     },
     async tailRow(id) {
       required(text)('id', id);
-      return tail(ports, id, graceMs, (place) => flush(place, place.number));
+      return publishTriggeredRow(ports, id, graceMs, (place) => flush(place, place.number));
     },
     async sweep(context) {
-      checkPass(context);
-      return (await passOver(ports, context, waiting)).swept;
+      checkPassContext(context);
+      return (await runRelayPass(ports, context, waiting)).swept;
     },
     async run(signal) {
       aSignal('signal', signal);
       const pass = async (): Promise<boolean> => {
-        const { swept, hasBacklog } = await passOver(ports, { signal }, waiting, { isLoop: true });
+        const { swept, hasBacklog } = await runRelayPass(ports, { signal }, waiting, { isLoop: true });
         // If rows were committed during the pass, more may be waiting already.
         return hasBacklog || swept.done > swept.due;
       };
-      await runPasses(() => quietly({}, pass), { clock, log, intervalMs, tail: logTail }, signal);
+      await runPasses(() => tryOrLogFailure({}, pass), { clock, log, intervalMs, tail: logTail }, signal);
     },
     async listFailures(limit = 100) {
-      whole(1)('limit', limit);
+      integer(1)('limit', limit);
       return store.listFailures(limit);
     },
     async resume(stream) {
-      aStream('stream', stream);
+      checkStream('stream', stream);
       return resume(store, stream);
     },
     async skip(stream, number) {
-      aStream('stream', stream);
-      if (number !== undefined) whole(1)('number', number);
+      checkStream('stream', stream);
+      if (number !== undefined) integer(1)('number', number);
       return skip(store, stream, number);
     },
     repair: gapRepair(ports),
@@ -236,10 +239,10 @@ export function relay(store: RelayStore, publisher: Publisher, options: RelayOpt
   };
 }
 
-const aRef = holding({ key: text, epoch: text });
-const aStream: Check = (path, value) => (typeof value === 'string' ? text : aRef)(path, value);
-const someRows = listOf(holding({ id: text }), 'an array of rows');
-const someIds = listOf(text, 'an array of row IDs');
+const checkStreamRef = withProperties({ key: text, epoch: text });
+const checkStream: Check = (path, value) => (typeof value === 'string' ? text : checkStreamRef)(path, value);
+const checkRows = listOf(withProperties({ id: text }), 'an array of rows');
+const checkRowIds = listOf(text, 'an array of row IDs');
 
 /** The options that passes and gap repair share. */
 type DrainOptions = Omit<RelayOptions, 'interval' | 'grace' | 'tail'>;
@@ -252,12 +255,12 @@ const DRAIN_SHAPE: Shape<Required<DrainOptions>> = {
   lease: durationFrom('3s'),
   publishTimeout: durationFrom('1ms'),
   retry: objectOf(RETRY_SHAPE),
-  pageSize: whole(1),
+  pageSize: integer(1),
   newId: callable,
 };
 
 /** Throws ConfigError for an invalid argument. */
-export function portsOf(store: RelayStore, publisher: Publisher, options: DrainOptions): DrainPorts {
+export function createDrainPorts(store: RelayStore, publisher: Publisher, options: DrainOptions): DrainPorts {
   port(RELAY_METHODS, 'an outbox store, for example firestoreOutbox(firestore)')('store', store);
   aPublisher('publisher', publisher);
   checkOptions<DrainOptions>(options, DRAIN_SHAPE);
@@ -271,7 +274,7 @@ export function portsOf(store: RelayStore, publisher: Publisher, options: DrainO
       'the lease would expire during a slow publish',
     );
   }
-  const { minMs: retryMinMs, maxMs: retryMaxMs } = retryPauses(retry, '1s', '60s');
+  const { minMs: retryMinMs, maxMs: retryMaxMs } = resolveBackoff(retry, '1s', '60s');
   const leaseMs = toMilliseconds(lease, 'lease');
   const publishTimeoutMs = toMilliseconds(publishTimeout, 'publishTimeout');
   return {
@@ -292,9 +295,9 @@ export function portsOf(store: RelayStore, publisher: Publisher, options: DrainO
 const RELAY_METHODS = ['readStream', 'writeStream', 'after', 'streamOf', 'pending', 'claim', 'markSent'];
 
 /** Catches a call without a context, or with the signal itself instead of `{ signal }`. */
-const checkPass = (context: unknown): void => {
+const checkPassContext = (context: unknown): void => {
   if (typeof context !== 'object' || context === null) {
-    throw refused('context', context, 'an object with a signal, for example { signal }');
+    throw optionError('context', context, 'an object with a signal, for example { signal }');
   }
   required(aSignal)('context.signal', Reflect.get(context, 'signal'));
 };

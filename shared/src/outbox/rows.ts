@@ -15,7 +15,7 @@ import { withActiveTrace } from '../telemetry/trace-context.ts';
 /** Identifies an outbox stream. A replaced counter has a new epoch and therefore starts a new stream. */
 export type StreamRef = Readonly<{ key: string; epoch: string }>;
 
-export type Place = StreamRef &
+export type StreamPosition = StreamRef &
   Readonly<{
     number: number;
     /** The number of the row before this one in the stream, 0 for the first. Numbers between them have no row. */
@@ -29,7 +29,7 @@ export type Row = Readonly<{
   /** The output of `encodeMessage`, with the row's ID as the message ID. */
   message: Uint8Array;
   /** The row's position in its stream. Absent for an unordered row. */
-  place?: Place;
+  place?: StreamPosition;
   /** Set if the data is in the payload store. */
   payload?: PayloadRef;
   /** Set for the rows of one inbox delivery, which are published in order. Their IDs are `<group>.<position>`. */
@@ -51,7 +51,7 @@ export function rowOf(
   id: string,
   message: OutgoingMessage,
   limits: RowLimits,
-  place?: Place,
+  place?: StreamPosition,
   payload?: PayloadRef,
 ): Row {
   checkTypes(message);
@@ -63,12 +63,12 @@ export function rowOf(
     throw new PermanentError('INVALID_ATTRIBUTE', text);
   }
   const dedupId = message.attributes[ATTRIBUTE.dedupId] ?? id;
-  const named = { ...message, attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: dedupId } };
-  const whole = place === undefined ? named : withNumber(named, place);
-  checkOutgoing(whole, limits.maxBytes);
+  const withDedupId = { ...message, attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: dedupId } };
+  const finalMessage = place === undefined ? withDedupId : withNumber(withDedupId, place);
+  checkOutgoing(finalMessage, limits.maxBytes);
   // A message that consumers reject, such as a delayed one, would leave a gap in the stream.
-  if (place !== undefined) parseDeliveryOptions({ ...whole, publishTime: new Date(limits.nowMs) });
-  const { topic, data, orderingKey } = whole;
+  if (place !== undefined) parseDeliveryOptions({ ...finalMessage, publishTime: new Date(limits.nowMs) });
+  const { topic, data, orderingKey } = finalMessage;
   const encode = ({ attributes }: OutgoingMessage): Buffer =>
     encodeMessage({
       id,
@@ -77,8 +77,8 @@ export function rowOf(
       ...(orderingKey !== undefined && { orderingKey }),
       publishTime: new Date(limits.nowMs),
     });
-  const traced = encode(withActiveTrace(whole, limits.maxBytes));
-  const bytes = traced.length > limits.maxMessageBytes ? encode(whole) : traced;
+  const traced = encode(withActiveTrace(finalMessage, limits.maxBytes));
+  const bytes = traced.length > limits.maxMessageBytes ? encode(finalMessage) : traced;
   if (bytes.length > limits.maxMessageBytes) {
     const text = `An outgoing message takes ${bytes.length} bytes in the outbox.`;
     const advice = `The limit is ${limits.maxMessageBytes} bytes. For a larger message, pass the "payloads" option and call prepare() first.`;

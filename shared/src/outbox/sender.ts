@@ -31,13 +31,13 @@ export type OutboxSender = Readonly<{
   send(sequenceKey: string, ...messages: readonly OutgoingMessage[]): Promise<readonly number[]>;
 }>;
 
-type Sent = Readonly<{ messages: readonly OutgoingMessage[]; bytes: number }>;
+type SendRequest = Readonly<{ messages: readonly OutgoingMessage[]; bytes: number }>;
 
 /** Firestore takes 10 MiB in a request: https://cloud.google.com/firestore/quotas#writes_and_transactions */
-const COMMIT_BYTES = 5_000_000;
-const COMMIT_MESSAGES = 200;
+const MAX_COMMIT_BYTES = 5_000_000;
+const MAX_COMMIT_MESSAGES = 200;
 /** A commit with an unknown outcome is retried with the same ID, so nothing is added twice. */
-const TRIES = 3;
+const MAX_ATTEMPTS = 3;
 
 /**
  * Creates a sender that numbers and commits messages in its own transactions. `writer` is an outbox store, and the
@@ -53,35 +53,35 @@ export function outboxSender<Tx extends object>(
   transact: Transact<Tx>,
   options: OutboxOptions = {},
 ): OutboxSender {
-  const box = outbox(writer, options);
+  const outboxWriter = outbox(writer, options);
   callable('transact', transact);
   const { newId = randomUUID, maxBytes = LIMITS.messageBytes, clock = systemClock() } = options;
 
   const commit = async (sequenceKey: string, messages: readonly OutgoingMessage[]): Promise<Added> => {
     const id = newId();
     // Prepared inside the batch, so that a large message keeps its place in the order.
-    await box.prepare(...messages);
-    for (let left = TRIES; ; left -= 1) {
+    await outboxWriter.prepare(...messages);
+    for (let attemptsLeft = MAX_ATTEMPTS; ; attemptsLeft -= 1) {
       try {
         return await transact(async (transaction) => {
-          const slot = await box.reserve(transaction, { sequenceKey, id });
+          const slot = await outboxWriter.reserve(transaction, { sequenceKey, id });
           return slot.add(...messages);
         });
       } catch (error) {
-        if (left <= 1 || !isUnknown(error)) throw error;
+        if (attemptsLeft <= 1 || !isUnknownOutcome(error)) throw error;
       }
     }
   };
-  const sendAll = keyedBatch<Sent, readonly number[]>({
-    fitting,
-    async run(key, sent) {
+  const sendAll = keyedBatch<SendRequest, readonly number[]>({
+    fitting: countFitting,
+    async run(key, requests) {
       const added = await commit(
         key,
-        sent.flatMap(({ messages }) => messages),
+        requests.flatMap(({ messages }) => messages),
       );
       const published = added.afterCommit();
       let from = 0;
-      return sent.map(async ({ messages }) => {
+      return requests.map(async ({ messages }) => {
         const numbers = added.numbers.slice(from, (from += messages.length));
         await published;
         return numbers;
@@ -94,17 +94,17 @@ export function outboxSender<Tx extends object>(
       checkSequenceKey(sequenceKey);
       const maxMessageBytes = options.payloads === undefined ? writer.maxMessageBytes : Infinity;
       const limits = { maxMessageBytes, maxBytes, project: ANY_PROJECT, nowMs: clock.now() };
-      const longest = { key: sequenceKey, epoch: newId(), number: Number.MAX_SAFE_INTEGER, after: 0 };
+      const longestPosition = { key: sequenceKey, epoch: newId(), number: Number.MAX_SAFE_INTEGER, after: 0 };
       const copies = messages.map((message) =>
-        withTraceOf(rowOf('i'.repeat(ID_LENGTH), message, limits, longest), message),
+        withTraceOf(rowOf('i'.repeat(ID_LENGTH), message, limits, longestPosition), message),
       );
       if (messages.length === 0) return [];
-      const isApart = (message: OutgoingMessage): boolean =>
+      const isOffloaded = (message: OutgoingMessage): boolean =>
         options.payloads !== undefined &&
         isLarge(message, { ...limits, maxMessageBytes: writer.maxMessageBytes });
       const bytes = copies.reduce((sum, message) => {
-        const own = messageBytes(message) - (isApart(message) ? message.data.length : 0);
-        return sum + own + byteLength(sequenceKey) + ROW_BYTES;
+        const inlineBytes = messageBytes(message) - (isOffloaded(message) ? message.data.length : 0);
+        return sum + inlineBytes + byteLength(sequenceKey) + ROW_OVERHEAD_BYTES;
       }, 0);
       // A commit serves several callers, so it must not run in the trace of the first.
       return untraced(() => sendAll(sequenceKey, { messages: copies, bytes }));
@@ -123,22 +123,22 @@ function withTraceOf(row: Row, message: OutgoingMessage): OutgoingMessage {
 /** The length of a row ID. */
 const ID_LENGTH = 43;
 /** A generous estimate of a row's overhead. */
-const ROW_BYTES = 1_000;
+const ROW_OVERHEAD_BYTES = 1_000;
 
 /** Returns how many calls fit one commit. The first call is always included, even if the store will reject its size. */
-function fitting(sent: readonly Sent[]): number {
+function countFitting(requests: readonly SendRequest[]): number {
   let [bytes, count] = [0, 0];
-  for (const [index, one] of sent.entries()) {
-    bytes += one.bytes;
-    count += one.messages.length;
-    if (index > 0 && (bytes > COMMIT_BYTES || count > COMMIT_MESSAGES)) return index;
+  for (const [index, request] of requests.entries()) {
+    bytes += request.bytes;
+    count += request.messages.length;
+    if (index > 0 && (bytes > MAX_COMMIT_BYTES || count > MAX_COMMIT_MESSAGES)) return index;
   }
-  return sent.length;
+  return requests.length;
 }
 
 /** The gRPC codes for unknown, deadline exceeded, aborted, internal and unavailable. */
 const UNKNOWN_CODES: ReadonlySet<unknown> = new Set([2, 4, 10, 13, 14]);
 
-const isUnknown = (error: unknown): boolean =>
+const isUnknownOutcome = (error: unknown): boolean =>
   error instanceof TransientError ||
   (error instanceof Error && 'code' in error && UNKNOWN_CODES.has(error.code));

@@ -8,11 +8,11 @@ import { type Clock, type Moment, momentOf } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import { type Pauses, availabilityOf, type Availability, UNKNOWN } from './decide.ts';
+import { type RetryBackoff, availabilityOf, type Availability, INITIAL_STREAM_STATE } from './decide.ts';
 import type { RelayStore, StreamState, StreamWrite } from './outbox-store.ts';
 import type { StreamRef } from './rows.ts';
 
-export type DrainPorts = Pauses &
+export type DrainPorts = RetryBackoff &
   Readonly<{
     store: RelayStore;
     publisher: Publisher;
@@ -26,7 +26,7 @@ export type DrainPorts = Pauses &
     newId: () => string;
   }>;
 
-export type Held = {
+export type HeldLease = {
   owner: string;
   version: string;
   state: StreamState;
@@ -38,24 +38,24 @@ export type Held = {
 export type NotAcquired = Readonly<{ kind: Exclude<Availability, 'free'>; sent: number }>;
 
 /** How many rejected writes are retried. */
-const ROUNDS = 3;
+const MAX_RETRIES = 3;
 
 /** Acquires the lease. If a rejected write was in fact applied, the stored owner reveals that. */
 export async function acquire(
   { store, clock, leaseMs, newId }: DrainPorts,
   ref: StreamRef,
-): Promise<Held | NotAcquired> {
+): Promise<HeldLease | NotAcquired> {
   const owner = newId();
   const since = momentOf(clock);
   let view = await store.readStream(ref);
-  for (let round = 0; ; round += 1) {
-    const { state = UNKNOWN, version } = view;
-    const isMine = state.owner === owner && version !== undefined;
-    const availability = isMine ? 'free' : availabilityOf(view);
+  for (let attempt = 0; ; attempt += 1) {
+    const { state = INITIAL_STREAM_STATE, version } = view;
+    const isOwnLease = state.owner === owner && version !== undefined;
+    const availability = isOwnLease ? 'free' : availabilityOf(view);
     if (availability !== 'free') return { kind: availability, sent: state.sent };
     const storeOffsetMs = view.nowMs - since.monotonicMs;
-    if (isMine) return { owner, version, state, since, storeOffsetMs };
-    if (round === ROUNDS) return { kind: 'busy', sent: state.sent };
+    if (isOwnLease) return { owner, version, state, since, storeOffsetMs };
+    if (attempt === MAX_RETRIES) return { kind: 'busy', sent: state.sent };
     const acquired = { ...state, owner };
     const written = await store.writeStream(ref, version, { ...acquired, leaseMs }, []);
     if (written !== undefined) return { owner, version: written, state: acquired, since, storeOffsetMs };
@@ -67,11 +67,11 @@ export async function acquire(
 export async function commit(
   { store, clock }: DrainPorts,
   ref: StreamRef,
-  held: Held,
+  held: HeldLease,
   write: StreamWrite,
   ids: readonly string[],
 ): Promise<boolean> {
-  for (let round = 0; round < ROUNDS; round += 1) {
+  for (let attempt = 0; attempt < MAX_RETRIES; attempt += 1) {
     const since = momentOf(clock);
     const written = await store.writeStream(ref, held.version, write, ids);
     if (written !== undefined) {
@@ -106,7 +106,7 @@ export async function park(
   if (state === undefined || version === undefined) return false;
   const availability = availabilityOf(view);
   if (availability !== 'waiting' && availability !== 'blocked') return false;
-  const oldestMs = rows.reduce((least, { createdMs }) => Math.min(least, createdMs), Infinity);
+  const oldestMs = rows.reduce((earliest, { createdMs }) => Math.min(earliest, createdMs), Infinity);
   const { untilMs: _over, ...rest } = state;
   const write = { ...rest, owner: undefined, leaseMs: 0, parkedMs: state.parkedMs ?? oldestMs };
   const parked = rows.map(({ id }) => id);
@@ -120,7 +120,7 @@ export async function park(
 export async function unpark(
   { store }: Pick<DrainPorts, 'store'>,
   ref: StreamRef,
-  { version, state }: Pick<Held, 'version' | 'state'>,
+  { version, state }: Pick<HeldLease, 'version' | 'state'>,
 ): Promise<boolean> {
   if (state.parkedMs === undefined) return false;
   const { untilMs: _free, ...rest } = state;

@@ -6,32 +6,32 @@
  * late events find nothing to do.
  */
 import { sleep } from '../core/clock.ts';
-import { publishUnordered, type UnorderedAnswer } from './unordered-rows.ts';
-import type { Place } from './rows.ts';
+import { publishUnordered, type UnorderedResult } from './unordered-rows.ts';
+import type { StreamPosition } from './rows.ts';
 import type { DrainPorts } from './stream-lease.ts';
 
 /**
  * The result for one row. `sent`: it was published. `left`: there was nothing to do, or another process or a later pass
  * will publish it. `failed`: a publish or store call failed, and the row will be retried.
  */
-export type Tailed = UnorderedAnswer;
+export type Tailed = UnorderedResult;
 
 /** Takes at most the grace period plus the publishes and store calls. Rejects if the store is unavailable. */
-export async function tail(
+export async function publishTriggeredRow(
   ports: DrainPorts,
   id: string,
   graceMs: number,
-  flush: (place: Place) => Promise<Tailed>,
+  flush: (place: StreamPosition) => Promise<Tailed>,
 ): Promise<Tailed> {
   const { store, clock } = ports;
-  const seen = await store.look(id);
-  if (!seen?.isSelected) return 'left';
+  const rowStatus = await store.look(id);
+  if (!rowStatus?.isSelected) return 'left';
   // An unordered row's lease shows whether its writer will publish it. For a stream that is unknown, so assume it will.
-  const hasWriter = seen.place !== undefined || seen.isWriters;
-  const leftMs = Math.min(graceMs, seen.createdMs + graceMs - seen.nowMs);
-  const waits = hasWriter && leftMs > 0;
-  if (waits) await sleep(clock, leftMs);
-  if (seen.place === undefined) return publishUnordered(ports, id, { fromWriter: true });
-  if (waits && !(await store.look(id))?.isSelected) return 'left';
-  return flush(seen.place);
+  const hasWriter = rowStatus.place !== undefined || rowStatus.isWriters;
+  const leftMs = Math.min(graceMs, rowStatus.createdMs + graceMs - rowStatus.nowMs);
+  const shouldWait = hasWriter && leftMs > 0;
+  if (shouldWait) await sleep(clock, leftMs);
+  if (rowStatus.place === undefined) return publishUnordered(ports, id, { fromWriter: true });
+  if (shouldWait && !(await store.look(id))?.isSelected) return 'left';
+  return flush(rowStatus.place);
 }

@@ -4,7 +4,12 @@
  * Eventarc delivers at least once, in any order, and gives up after a day. Duplicate events are harmless, and the next
  * pass publishes the row of a lost event.
  */
-import { type DocumentEvent, refusedEvent, readCreatedDocument, shown } from '../firestore/document-event.ts';
+import {
+  type DocumentEvent,
+  invalidEventError,
+  readCreatedDocument,
+  formatForError,
+} from '../firestore/document-event.ts';
 import { checkOptions, port, text } from '../core/options.ts';
 import type { Relay } from './relay.ts';
 import type { Tailed } from './tail.ts';
@@ -39,7 +44,9 @@ export function outboxTrigger(
     const created = readCreatedDocument(event);
     if (created.database !== database || created.collection !== rows) {
       const place = `${created.database}/${created.collection}`;
-      throw refusedEvent(`The document was created in ${shown(place)}. Expected: ${database}/${rows}.`);
+      throw invalidEventError(
+        `The document was created in ${formatForError(place)}. Expected: ${database}/${rows}.`,
+      );
     }
     return relay.tailRow(created.id);
   };

@@ -8,8 +8,8 @@
 import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs, momentOf } from '../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
-import { permanentFailureOf, pauseOf, stallEvent } from './decide.ts';
-import { load } from './large.ts';
+import { permanentFailureOf, retryBackoffMs, stallEvent } from './decide.ts';
+import { loadRowMessage } from './large.ts';
 import type { ClaimedRow, Takeover } from './outbox-store.ts';
 import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { DrainPorts } from './stream-lease.ts';
@@ -20,25 +20,25 @@ import { recordPublished, recordFailure } from './metrics.ts';
  * Publishes rows right after their commit. The transaction may have rolled back or rerun with other rows, so this first
  * checks that the first row exists. Rejects if the store is unavailable.
  */
-export async function publishOwn(ports: DrainPorts, rows: readonly Row[]): Promise<void> {
+export async function publishAfterCommit(ports: DrainPorts, rows: readonly Row[]): Promise<void> {
   const [first] = rows;
-  const seen = first && (await ports.store.look(first.id));
-  if (seen === undefined) return;
-  const answers = await Promise.allSettled(rows.map((row) => publish(ports, row, seen)));
+  const rowTimes = first && (await ports.store.look(first.id));
+  if (rowTimes === undefined) return;
+  const results = await Promise.allSettled(rows.map((row) => publish(ports, row, rowTimes)));
   const sent: string[] = [];
   for (const [index, { id }] of rows.entries()) {
-    const answer = answers[index];
-    if (answer?.status === 'fulfilled') sent.push(id);
+    const result = results[index];
+    if (result?.status === 'fulfilled') sent.push(id);
     else
       ports.log.warn(
         'Could not publish an outbox row after its commit. A relay will publish it later.',
-        fieldsOf(id, answer?.reason),
+        fieldsOf(id, result?.reason),
       );
   }
   if (sent.length > 0) await ports.store.markSent(sent);
 }
 
-export type UnorderedAnswer = 'sent' | 'left' | 'failed';
+export type UnorderedResult = 'sent' | 'left' | 'failed';
 
 /**
  * Returns `left` if the row is leased or not due, and `failed` if a publish failed. Rejects if the store is
@@ -50,16 +50,16 @@ export async function publishUnordered(
   {
     signal,
     owner = ports.newId(),
-    ...how
+    ...takeover
   }: Takeover & Readonly<{ signal?: AbortSignal; owner?: string }> = {},
-): Promise<UnorderedAnswer> {
+): Promise<UnorderedResult> {
   const { store, clock, leaseMs } = ports;
   const since = momentOf(clock);
-  const claimed = await store.claim(id, owner, leaseMs, how);
+  const claimed = await store.claim(id, owner, leaseMs, takeover);
   const isExpired = (): boolean => elapsedMs(clock, since) >= leaseMs;
   // Without a lease, or with one that is over: another relay has the row, or may have it.
   if (claimed === undefined || isExpired()) return 'left';
-  // After an abort the run publishes nothing, and `setAside` gives the lease back.
+  // After an abort the run publishes nothing, and `rescheduleOrFail` gives the lease back.
   const isOver = (): boolean => signal?.aborted === true || isExpired();
   const run = await publishRun(ports, claimed.row, claimed, isOver);
   if (run.at === undefined) {
@@ -67,7 +67,7 @@ export async function publishUnordered(
     return 'sent';
   }
   const nowMs = claimed.nowMs + elapsedMs(clock, since);
-  await setAside(ports, { ...claimed, nowMs }, { ...run, at: run.at });
+  await rescheduleOrFail(ports, { ...claimed, nowMs }, { ...run, at: run.at });
   return run.isFailed ? 'failed' : 'left';
 }
 
@@ -75,21 +75,22 @@ export async function publishUnordered(
  * Publishes a group right after its commit. Returns the error that stopped it, if any, and reschedules the remaining
  * rows. Never rejects, because unrecorded rows are published again.
  */
-export async function publishOwnGroup(
+export async function publishGroupAfterCommit(
   ports: DrainPorts,
   rows: readonly Row[],
   signal: AbortSignal,
 ): Promise<unknown> {
   const [head] = rows;
   if (head === undefined) return undefined;
-  const seen = { createdMs: 0, nowMs: 0 };
-  const run = await publishAll(ports, rows, seen, () => signal.aborted);
+  const rowTimes = { createdMs: 0, nowMs: 0 };
+  const run = await publishAll(ports, rows, rowTimes, () => signal.aborted);
   const { at } = run;
   try {
     if (at === undefined) await ports.store.remove(run.done);
     else {
       const { nowMs } = (await ports.store.look(head.id)) ?? {};
-      if (nowMs !== undefined) await setAside(ports, { row: head, attempts: 0, nowMs }, { ...run, at });
+      if (nowMs !== undefined)
+        await rescheduleOrFail(ports, { row: head, attempts: 0, nowMs }, { ...run, at });
     }
   } catch (error) {
     const fields = { rows: run.done.length, error: textOf(error) };
@@ -99,9 +100,9 @@ export async function publishOwnGroup(
   return at === undefined ? undefined : (run.error ?? signal.reason ?? new Error('aborted'));
 }
 
-type Seen = Readonly<{ createdMs: number; nowMs: number }>;
+type RowTimes = Readonly<{ createdMs: number; nowMs: number }>;
 
-type Run = Readonly<{
+type PublishRunResult = Readonly<{
   done: readonly string[];
   /** The first unpublished row. Absent if all rows were published. */
   at?: Row;
@@ -110,8 +111,13 @@ type Run = Readonly<{
 }>;
 
 /** Publishes the row and then the later rows of its group, page by page. */
-async function publishRun(ports: DrainPorts, row: Row, seen: Seen, isOver: () => boolean): Promise<Run> {
-  const first = await publishAll(ports, [row], seen, isOver);
+async function publishRun(
+  ports: DrainPorts,
+  row: Row,
+  rowTimes: RowTimes,
+  isOver: () => boolean,
+): Promise<PublishRunResult> {
+  const first = await publishAll(ports, [row], rowTimes, isOver);
   const { group } = row;
   if (first.at !== undefined || group === undefined) return first;
   const done = [...first.done];
@@ -119,7 +125,7 @@ async function publishRun(ports: DrainPorts, row: Row, seen: Seen, isOver: () =>
     ports.store.behind(group, (last ?? row).id, limit, MAX_PAGE_BYTES),
   );
   for await (const rows of pages) {
-    const run = await publishAll(ports, rows, seen, isOver);
+    const run = await publishAll(ports, rows, rowTimes, isOver);
     done.push(...run.done);
     if (run.at !== undefined) return { ...run, done };
   }
@@ -129,14 +135,14 @@ async function publishRun(ports: DrainPorts, row: Row, seen: Seen, isOver: () =>
 async function publishAll(
   ports: DrainPorts,
   rows: readonly Row[],
-  seen: Seen,
+  rowTimes: RowTimes,
   isOver: () => boolean,
-): Promise<Run> {
+): Promise<PublishRunResult> {
   const done: string[] = [];
   for (const row of rows) {
     if (isOver()) return { done, at: row, isFailed: false };
     try {
-      await publish(ports, row, seen);
+      await publish(ports, row, rowTimes);
     } catch (error) {
       return { done, at: row, isFailed: true, error };
     }
@@ -146,20 +152,20 @@ async function publishAll(
 }
 
 /** Reschedules `at` or marks it as failed, and deletes the published rows before it. */
-async function setAside(
+async function rescheduleOrFail(
   ports: DrainPorts,
   { row, version, attempts: before, nowMs }: Omit<ClaimedRow, 'createdMs' | 'version'> & { version?: string },
-  { done, at, isFailed, error }: Run & { at: Row },
+  { done, at, isFailed, error }: PublishRunResult & { at: Row },
 ): Promise<void> {
   const { store, log } = ports;
   const group = at.id === row.id ? undefined : { removed: done, next: at.id };
   if (!isFailed) return store.reschedule(row.id, version, { attempts: before, nextTryMs: 0 }, group);
-  const failed = permanentFailureOf(0, error);
+  const permanentFailure = permanentFailureOf(0, error);
   const attempts = (at.id === row.id ? before : 0) + 1;
-  const nextTryMs = nowMs + pauseOf(attempts, error, ports);
-  await store.reschedule(row.id, version, failed ?? { attempts, nextTryMs }, group);
+  const nextTryMs = nowMs + retryBackoffMs(attempts, error, ports);
+  await store.reschedule(row.id, version, permanentFailure ?? { attempts, nextTryMs }, group);
   const fields = { ...fieldsOf(at.id, error), topic: at.topic, attempts };
-  if (failed === undefined)
+  if (permanentFailure === undefined)
     log.warn('Could not publish an outbox row. It will be retried.', { ...stallEvent(attempts), ...fields });
   else
     log.error('An outbox row failed permanently. Fix the cause, then run "outbox reopen".', {
@@ -171,19 +177,24 @@ async function setAside(
 async function publish(
   { publisher, payloads, clock, leaseMs, publishTimeoutMs }: DrainPorts,
   row: Row,
-  { createdMs, nowMs }: Seen,
+  { createdMs, nowMs }: RowTimes,
 ): Promise<void> {
-  const began = clock.monotonic();
+  const startedAt = clock.monotonic();
   const limitMs = Math.min(publishTimeoutMs, leaseMs);
-  const late = (): TransientError =>
+  const timeoutError = (): TransientError =>
     new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${limitMs} ms.`);
   try {
-    await withTimeLimit(clock, limitMs, async () => publisher.publish(await load(row, payloads)), late);
+    await withTimeLimit(
+      clock,
+      limitMs,
+      async () => publisher.publish(await loadRowMessage(row, payloads)),
+      timeoutError,
+    );
   } catch (error) {
     recordFailure(error);
     throw error;
   }
-  recordPublished(nowMs - createdMs + clock.monotonic() - began);
+  recordPublished(nowMs - createdMs + clock.monotonic() - startedAt);
 }
 
 const fieldsOf = (row: string, error: unknown) => ({ row, code: codeOf(error), error: textOf(error) });

@@ -4,8 +4,8 @@ import { PermanentError, storeUnavailable } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import {
   GRACE_MS,
-  KEEP_MS,
-  keepUntil,
+  PAYLOAD_KEEP_MS,
+  earliestExpiryMs,
   payloadRef,
   type PayloadStore,
   REPEAT_MARGIN_MS,
@@ -22,10 +22,10 @@ export type MemoryPayloads = PayloadStore &
     /** Counts the calls to all methods except `sweep`, including failed calls. */
     calls(): number;
     /** Makes the nth call fail, counting from 1. With `reply lost`, the call still takes effect. */
-    failOn(call: number, how: 'refused' | 'reply lost'): void;
+    failOn(call: number, fault: 'refused' | 'reply lost'): void;
   }>;
 
-type Kept = Readonly<{ content?: Buffer; contentUntil: number; until: number; isDone: boolean }>;
+type StoredPayload = Readonly<{ content?: Buffer; contentUntil: number; until: number; isDone: boolean }>;
 
 /**
  * Creates an in-memory payload store for tests. Throws ConfigError for an invalid option.
@@ -36,17 +36,17 @@ type Kept = Readonly<{ content?: Buffer; contentUntil: number; until: number; is
 export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): MemoryPayloads {
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
-  const kept = new Map<string, Kept>();
+  const payloadsById = new Map<string, StoredPayload>();
   const failures = new Map<number, 'refused' | 'reply lost'>();
   let calls = 0;
 
   const call = <Value>(work: () => Value): Value => {
     calls += 1;
     const failure = failures.get(calls);
-    const lost = (): Error => storeUnavailable(`call ${calls} of the payload store: ${failure}`);
-    if (failure === 'refused') throw lost();
+    const injectedError = (): Error => storeUnavailable(`call ${calls} of the payload store: ${failure}`);
+    if (failure === 'refused') throw injectedError();
     const value = work();
-    if (failure === 'reply lost') throw lost();
+    if (failure === 'reply lost') throw injectedError();
     return value;
   };
 
@@ -54,20 +54,25 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
     async put(owner, content, neededAtMs) {
       return call(() => {
         const ref = payloadRef(owner, content);
-        const asked = keepUntil(neededAtMs, clock.now());
-        const found = kept.get(ref.id);
-        if (found !== undefined && !found.isDone && found.until >= asked) return ref;
-        const until = asked + REPEAT_MARGIN_MS;
-        kept.set(ref.id, { content: Buffer.from(content), contentUntil: until, until, isDone: false });
+        const requiredUntil = earliestExpiryMs(neededAtMs, clock.now());
+        const entry = payloadsById.get(ref.id);
+        if (entry !== undefined && !entry.isDone && entry.until >= requiredUntil) return ref;
+        const until = requiredUntil + REPEAT_MARGIN_MS;
+        payloadsById.set(ref.id, {
+          content: Buffer.from(content),
+          contentUntil: until,
+          until,
+          isDone: false,
+        });
         return ref;
       });
     },
     async get(ref) {
       return call(() => {
-        const found = kept.get(ref.id);
-        if (found?.isDone)
+        const entry = payloadsById.get(ref.id);
+        if (entry?.isDone)
           throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
-        const content = found?.content;
+        const content = entry?.content;
         if (content === undefined)
           throw new PermanentError('PAYLOAD_MISSING', `Payload ${ref.id} does not exist.`);
         if (content.length !== ref.bytes || hashOf(content) !== ref.digest) {
@@ -81,26 +86,32 @@ export function memoryPayloads(options: Readonly<{ clock?: Clock }> = {}): Memor
     },
     async done(ref) {
       call(() => {
-        const found = kept.get(ref.id);
-        if (found === undefined || found.isDone) return;
+        const entry = payloadsById.get(ref.id);
+        if (entry === undefined || entry.isDone) return;
         const now = clock.now();
-        kept.set(ref.id, { ...found, isDone: true, contentUntil: now + GRACE_MS, until: now + KEEP_MS });
+        payloadsById.set(ref.id, {
+          ...entry,
+          isDone: true,
+          contentUntil: now + GRACE_MS,
+          until: now + PAYLOAD_KEEP_MS,
+        });
       });
     },
     async sweep() {
       let done = 0;
       const now = clock.now();
-      for (const [id, { content: _removed, ...rest }] of kept) {
-        if (rest.until <= now) kept.delete(id);
-        else if (_removed !== undefined && rest.contentUntil <= now) kept.set(id, rest);
+      for (const [id, { content: _removed, ...rest }] of payloadsById) {
+        if (rest.until <= now) payloadsById.delete(id);
+        else if (_removed !== undefined && rest.contentUntil <= now) payloadsById.set(id, rest);
         else continue;
         done += 1;
       }
       return { due: done, done, failed: 0, isWhole: true };
     },
-    storedBytes: () => [...kept.values()].reduce((sum, { content }) => sum + (content?.length ?? 0), 0),
-    stored: () => [...kept.values()].filter(({ content }) => content !== undefined).length,
+    storedBytes: () =>
+      [...payloadsById.values()].reduce((sum, { content }) => sum + (content?.length ?? 0), 0),
+    stored: () => [...payloadsById.values()].filter(({ content }) => content !== undefined).length,
     calls: () => calls,
-    failOn: (n, how) => void failures.set(n, how),
+    failOn: (n, fault) => void failures.set(n, fault),
   };
 }

@@ -57,7 +57,7 @@ const DAY_MS = 86_400_000;
  * Cloud Tasks keeps a task for at most 31 days (https://cloud.google.com/tasks/docs/quotas). The rest is a margin for
  * clock skew and for tasks that the sweep recreates.
  */
-export const KEEP_MS = 60 * DAY_MS;
+export const PAYLOAD_KEEP_MS = 60 * DAY_MS;
 
 /**
  * Long enough for running reads, and for the retry of a task whose response was lost. The queue's default backoff is at
@@ -77,4 +77,5 @@ export function payloadRef(owner: string, content: Uint8Array): PayloadRef {
 }
 
 /** Returns the earliest time at which the content may expire. */
-export const keepUntil = (neededAtMs: number, nowMs: number): number => Math.max(neededAtMs, nowMs) + KEEP_MS;
+export const earliestExpiryMs = (neededAtMs: number, nowMs: number): number =>
+  Math.max(neededAtMs, nowMs) + PAYLOAD_KEEP_MS;

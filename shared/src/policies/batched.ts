@@ -6,9 +6,9 @@ import { type Cancel, type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import type { Context } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { callable, checkOptions, clock as aClock, durationFrom, required, whole } from '../core/options.ts';
+import { callable, checkOptions, clock as aClock, durationFrom, required, integer } from '../core/options.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
-import { type BatchHandler, type BatchMessage, type Member, runBatch } from './run-batch.ts';
+import { type BatchHandler, type BatchMessage, type BatchMember, runBatch } from './run-batch.ts';
 
 export type { BatchHandler, BatchMessage };
 
@@ -22,9 +22,12 @@ export type BatchOptions = Readonly<{
   clock?: Clock;
 }>;
 
-export const BATCH_SHAPE = { maxMessages: required(whole(1)), maxWait: required(durationFrom('1ms', '60m')) };
+export const BATCH_SHAPE = {
+  maxMessages: required(integer(1)),
+  maxWait: required(durationFrom('1ms', '60m')),
+};
 
-type Delivery<Base> = Member<Base> &
+type Delivery<Base> = BatchMember<Base> &
   Readonly<{
     /** Removes the timer and the listeners of the wait. */
     stopWaiting: Cancel;
@@ -49,27 +52,27 @@ export function batched<Base extends Message = Message>(
   checkOptions<BatchOptions>(options, { ...BATCH_SHAPE, clock: aClock });
   const { maxMessages, clock = systemClock() } = options;
   const maxWaitMs = toMilliseconds(options.maxWait);
-  const open = new Set<Delivery<Base>>();
-  let batches = 0;
+  const openBatch = new Set<Delivery<Base>>();
+  let batchCount = 0;
 
   function flush(): void {
-    const batch = [...open];
-    open.clear();
+    const batch = [...openBatch];
+    openBatch.clear();
     for (const delivery of batch) delivery.stopWaiting();
-    void runBatch(handler, batch, batches);
-    batches += 1;
+    void runBatch(handler, batch, batchCount);
+    batchCount += 1;
   }
 
   const collect = (message: Base, context: Context & { [RECEIVER]?: ReceiverState }): Promise<Outcome> =>
     new Promise((resolve) => {
       const { signal, deadline, [RECEIVER]: receiver } = context;
       if (signal.aborted) return resolve(retry(signal.reason));
-      const waits = [
+      const cancelFunctions = [
         clock.after(Math.min(maxWaitMs, (deadline - clock.monotonic()) / 2), flush),
         // `onAbort` keeps a set of callbacks, so each delivery needs its own function.
         receiver && onAbort(receiver.closing, () => flush()),
         onAbort(signal, () => {
-          open.delete(delivery);
+          openBatch.delete(delivery);
           delivery.stopWaiting();
           resolve(retry(signal.reason));
         }),
@@ -78,10 +81,10 @@ export function batched<Base extends Message = Message>(
         message,
         context,
         resolve,
-        stopWaiting: () => waits.forEach((cancel) => cancel?.()),
+        stopWaiting: () => cancelFunctions.forEach((cancel) => cancel?.()),
       };
-      open.add(delivery);
-      const isFull = open.size >= Math.min(maxMessages, receiver?.concurrency ?? maxMessages);
+      openBatch.add(delivery);
+      const isFull = openBatch.size >= Math.min(maxMessages, receiver?.concurrency ?? maxMessages);
       if (isFull || receiver?.closing.aborted) flush();
     });
   return withTraits(collect, { isBatch: true });

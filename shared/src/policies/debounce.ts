@@ -27,10 +27,10 @@ import type { DelayOptions } from '../delay/delay.ts';
 import { ledgerScheduler } from '../delay/ledger-scheduler.ts';
 import { joinBurst } from '../schedules/burst.ts';
 import type { Ledger } from '../schedules/ledger.ts';
-import { checkRoom, MAX_TASK_BYTES, taskBytes } from '../tasks/task-options.ts';
+import { checkAboveOverhead, MAX_TASK_BYTES, checkTaskBytes } from '../tasks/task-options.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { observeStage } from '../telemetry/stages.ts';
-import { arrivalOf, OWN_TIMING } from './debounce/arrival.ts';
+import { arrivalOf, TIMING_ATTRIBUTES } from './debounce/arrival.ts';
 import { inBurstOrder } from './debounce/in-burst-order.ts';
 import { type ParsedSelector, parseSelector, readSelector, type Selector } from './selector.ts';
 
@@ -66,7 +66,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
     topic: required(fullTopic),
     ledger: required(aLedger),
     clock: aClock,
-    maxTaskBytes: taskBytes,
+    maxTaskBytes: checkTaskBytes,
     payloads: somePayloads,
   });
   const {
@@ -82,7 +82,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
     { path: 'wait', given: wait, standard: wait },
     { path: 'maxWait', given: maxWait, standard: maxWait },
   );
-  checkRoom(maxTaskBytes, queue);
+  checkAboveOverhead(maxTaskBytes, queue);
   const key = parseSelector('debounce.key', options.key);
   const window = { waitMs: toMilliseconds(wait), maxWaitMs: toMilliseconds(maxWait) };
   const schedule = ledgerScheduler(queue, { ledger, clock, topic, maxTaskBytes, payloads });
@@ -101,7 +101,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
       const hasSameKey = version?.key === scheduleKey;
       if (version !== undefined && !hasSameKey && !hasWarned) {
         hasWarned = true;
-        context.log.warn(DIFFERENT_KEYS, { event: 'config_warning', messageId: message.id });
+        context.log.warn(DIFFERENT_KEYS_WARNING, { event: 'config_warning', messageId: message.id });
       }
       const arrival = arrivalOf(message, hasSameKey ? version : undefined);
       const burst = { rule: joinBurst(arrival, window), waitMs: window.waitMs, position: arrival.position };
@@ -129,7 +129,7 @@ export function debounce(queue: TaskQueue, options: DebounceOptions): Middleware
   return withTraits(onArrival, { onReturn, selectors: [key.read] });
 }
 
-const DIFFERENT_KEYS =
+const DIFFERENT_KEYS_WARNING =
   'A message has different keys for debounce and latest, so a burst can drop the newest version. Use the same key.';
 
 /** A due message never has `cancel`. Desk's probe does, and must not reach the handler. */
@@ -145,7 +145,7 @@ function keyIfPresent(key: ParsedSelector, message: Message): string | undefined
 }
 
 function rejectOwnTiming({ attributes }: Message): void {
-  const name = OWN_TIMING.find((attribute) => attributes[attribute] !== undefined);
+  const name = TIMING_ATTRIBUTES.find((attribute) => attributes[attribute] !== undefined);
   if (name === undefined) return;
   throw new PermanentError(
     'INVALID_ATTRIBUTE',

@@ -39,11 +39,13 @@ export function expire(options: ExpireOptions): Middleware {
     if (startMs === undefined || context.now() - startMs < afterMs) return next(message, context);
     if (onExpired === 'ack' && isFirstDelivery(message)) return ack('expired');
     const text = `The message expired ${after} after ${new Date(startMs).toISOString()}.`;
-    return deadLetter(new PermanentError('EXPIRED', onExpired === 'ack' ? `${text} ${WHY_KEPT}` : text));
+    return deadLetter(
+      new PermanentError('EXPIRED', onExpired === 'ack' ? `${text} ${NOT_DROPPED_EXPLANATION}` : text),
+    );
   };
 }
 
-const WHY_KEPT =
+const NOT_DROPPED_EXPLANATION =
   'It is not dropped, because its handler may have started: it was retried or held in a stream, ' +
   'or its subscription has no dead-letter policy that counts deliveries.';
 

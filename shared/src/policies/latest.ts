@@ -5,7 +5,7 @@
 import { rejectBatches } from '../core/batching.ts';
 import { systemClock } from '../core/clock.ts';
 import type { Duration } from '../core/duration.ts';
-import { inProgressElsewhere, PermanentError, refused } from '../core/errors.ts';
+import { inProgressElsewhere, PermanentError, optionError } from '../core/errors.ts';
 import type { Context, Middleware } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { withTraits } from '../core/traits.ts';
@@ -13,12 +13,18 @@ import { hashOf, identifierHash } from '../core/hash.ts';
 import { checkOptions, callable, required } from '../core/options.ts';
 import { ack, deadLetter, type Outcome, retry } from '../core/outcome.ts';
 import { runClaimed } from '../dedup/run-claimed.ts';
-import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from '../dedup/settings.ts';
+import {
+  checkStore,
+  DEDUP_SHAPE,
+  type DedupOptions,
+  dedupSettings,
+  minimumHandlerTimeOf,
+} from '../dedup/settings.ts';
 import { isEventWithoutData } from '../receive/event-message.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { observeStage } from '../telemetry/stages.ts';
 import { parseSelector, readSelector, type Selector, selectorFailed } from './selector.ts';
-import { type VersionAnswer, type VersionClaim, versionClaim } from './latest/claims.ts';
+import { type VersionClaimResult, type VersionClaim, versionClaim } from './latest/claims.ts';
 import { type LatestStore, latestRecordId } from './latest/store.ts';
 import { parseVersion, VERSION_FORMAT } from './latest/version.ts';
 import { Waiters } from '../async/waiters.ts';
@@ -54,7 +60,8 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   const selector = required((path, value) => void parseSelector(path, value));
   const shape = { retention, lease, waitBudget, minimumHandlerTime, clock: DEDUP_SHAPE.clock };
   checkOptions<LatestOptions>(options, { key: selector, version: selector, ...shape });
-  if (Array.isArray(options.version)) throw refused('version', options.version, 'one selector, not a list');
+  if (Array.isArray(options.version))
+    throw optionError('version', options.version, 'one selector, not a list');
   const keySelector = parseSelector('latest.key', options.key);
   const versionSelector = parseSelector('latest.version', options.version);
   const { clock = systemClock() } = options;
@@ -65,8 +72,8 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
   /** Polls while another delivery holds the lease, until the wait budget or the delivery's time is used up. */
   const claimOrWait = (id: string, claim: VersionClaim, { deadline, signal }: Context) => {
     const lastStart = deadline - settings.minimumHandlerMs;
-    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, lastStart);
-    return waiters.poll(id, until, signal, async ({ monotonicMs }) => {
+    const waitUntil = Math.min(clock.monotonic() + settings.waitBudgetMs, lastStart);
+    return waiters.poll(id, waitUntil, signal, async ({ monotonicMs }) => {
       const answer = await claim.claim(monotonicMs <= lastStart);
       return { answer, isBusy: answer.kind === 'inProgress' };
     });
@@ -108,18 +115,18 @@ export function latest(store: LatestStore, options: LatestOptions): Middleware {
         waiters.wake(id);
       }
     });
-    return withTraits(handler, { leastTime: leastTime(settings), versionOf });
+    return withTraits(handler, { minimumTime: minimumHandlerTimeOf(settings), versionOf });
   };
   return withTraits(middleware, { selectors: [keySelector.read, versionSelector.read] });
 }
 
-function toOutcome(answer: Exclude<VersionAnswer, { kind: 'claimed' }>, subject: string): Outcome {
-  if (answer.kind === 'inProgress')
+function toOutcome(result: Exclude<VersionClaimResult, { kind: 'claimed' }>, subject: string): Outcome {
+  if (result.kind === 'inProgress')
     return retry(inProgressElsewhere(`${subject} waits for another delivery.`));
-  if (answer.kind !== 'conflict') return ack(answer.kind);
-  const { version, messageId } = answer.record;
+  if (result.kind !== 'conflict') return ack(result.kind);
+  const { version, messageId } = result.record;
   const problem =
-    answer.cause === 'data'
+    result.cause === 'data'
       ? `was completed by message ${messageId} with different data. Give each change its own version.`
       : `cannot be compared with version ${version} of message ${messageId}. Use either integers or times.`;
   return deadLetter(new PermanentError('VERSION_CONFLICT', `${subject} ${problem}`));

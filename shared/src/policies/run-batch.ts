@@ -2,11 +2,11 @@
  * Runs one batch, and splits it if the handler throws. Without the split, the messages would be redelivered together,
  * fail together again, and all become dead letters because of one.
  */
-import { isOutage, refused } from '../core/errors.ts';
-import { noOutcome } from '../core/compose.ts';
+import { isOutage, optionError } from '../core/errors.ts';
+import { noOutcomeError } from '../core/compose.ts';
 import type { Context, SweepContext } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { askedPauseOf, isOutcome, type Outcome, retry } from '../core/outcome.ts';
+import { requestedDelayOfError, isOutcome, type Outcome, retry } from '../core/outcome.ts';
 
 /** A message in a batch. */
 export type BatchMessage<Base = Message> = Base &
@@ -28,22 +28,26 @@ export type BatchHandler<Base = Message> = (
 ) => Promise<Outcome>;
 
 /** A delivery that waits for its outcome. */
-export type Member<Base> = Readonly<{ message: Base; context: Context; resolve(outcome: Outcome): void }>;
+export type BatchMember<Base> = Readonly<{
+  message: Base;
+  context: Context;
+  resolve(outcome: Outcome): void;
+}>;
 
 /** A call that threw. The members in `unsettled` have no outcome yet. */
-type Failure<Base> = Readonly<{ error: unknown; unsettled: readonly Member<Base>[] }>;
+type Failure<Base> = Readonly<{ error: unknown; unsettled: readonly BatchMember<Base>[] }>;
 
 /** If this many messages fail alone before any succeeds, the failure is treated as an outage. */
 const MAX_PROBES = 3;
 
 /**
- * Resolves every member, and never rejects. `turn` shifts the messages that are probed, so that the same bad messages
+ * Resolves every member, and never rejects. `probeOffset` shifts the messages that are probed, so that the same bad messages
  * cannot pass for an outage at every redelivery.
  */
 export async function runBatch<Base>(
   handler: BatchHandler<Base>,
-  batch: readonly Member<Base>[],
-  turn: number,
+  batch: readonly BatchMember<Base>[],
+  probeOffset: number,
 ): Promise<void> {
   const failure = await callHandler(handler, batch);
   if (failure === undefined) return;
@@ -54,16 +58,22 @@ export async function runBatch<Base>(
   const untried = [...unsettled];
   const stride = Math.floor(untried.length / MAX_PROBES);
   for (let probes = 0; probes < MAX_PROBES && untried.length > 0; probes += 1) {
-    const probed = await callHandler(handler, untried.splice((turn + probes * stride) % untried.length, 1));
-    if (probed === undefined) return bisect(handler, untried);
-    retryAll(probed.unsettled, probed.error);
-    if (!mayBlameMessage(probed.error)) return retryAll(untried, probed.error);
+    const probeFailure = await callHandler(
+      handler,
+      untried.splice((probeOffset + probes * stride) % untried.length, 1),
+    );
+    if (probeFailure === undefined) return bisect(handler, untried);
+    retryAll(probeFailure.unsettled, probeFailure.error);
+    if (!mayBlameMessage(probeFailure.error)) return retryAll(untried, probeFailure.error);
   }
   retryAll(untried, error);
 }
 
 /** Halves each failing part until the bad messages are alone. Parts run one at a time, so the load does not grow. */
-async function bisect<Base>(handler: BatchHandler<Base>, members: readonly Member<Base>[]): Promise<void> {
+async function bisect<Base>(
+  handler: BatchHandler<Base>,
+  members: readonly BatchMember<Base>[],
+): Promise<void> {
   const parts = halve(members);
   for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
     const failure = await callHandler(handler, part);
@@ -81,18 +91,18 @@ function halve<Item>(items: readonly Item[]): (readonly Item[])[] {
 }
 
 /** An error that asks for a delay forbids an immediate call, whatever its cause. */
-const mayBlameMessage = (error: unknown): boolean => !isOutage(error) && askedPauseOf(error) <= 0;
+const mayBlameMessage = (error: unknown): boolean => !isOutage(error) && requestedDelayOfError(error) <= 0;
 
-function retryAll<Base>(members: readonly Member<Base>[], error: unknown): void {
+function retryAll<Base>(members: readonly BatchMember<Base>[], error: unknown): void {
   for (const { resolve } of members) resolve(retry(error));
 }
 
 /** Calls the handler with the members that are not aborted. Returns undefined if every member has its outcome. */
 async function callHandler<Base>(
   handler: BatchHandler<Base>,
-  members: readonly Member<Base>[],
+  members: readonly BatchMember<Base>[],
 ): Promise<Failure<Base> | undefined> {
-  const batch: Member<Base>[] = [];
+  const batch: BatchMember<Base>[] = [];
   for (const member of members) {
     const { signal } = member.context;
     if (signal.aborted) member.resolve(retry(signal.reason));
@@ -102,35 +112,36 @@ async function callHandler<Base>(
   const { consumer, now, log } = batch[0].context;
   const deadline = batch.reduce((earliest, { context }) => Math.min(earliest, context.deadline), Infinity);
   const signal = AbortSignal.any(batch.map(({ context }) => context.signal));
-  const outcomes = new Map<Member<Base>, Outcome>();
+  const outcomes = new Map<BatchMember<Base>, Outcome>();
   const messages = batch.map((member) => ({
     ...member.message,
     context: member.context,
     settle(outcome: Outcome): void {
-      if (!isOutcome(outcome)) throw refused('outcome', outcome, 'ack(), retry(error) or deadLetter(error)');
+      if (!isOutcome(outcome))
+        throw optionError('outcome', outcome, 'ack(), retry(error) or deadLetter(error)');
       outcomes.set(member, outcome);
     },
   }));
-  let rest: Outcome;
+  let defaultOutcome: Outcome;
   try {
-    rest = sharedOutcome(await handler(messages, { consumer, now, log, deadline, signal }));
+    defaultOutcome = sharedOutcome(await handler(messages, { consumer, now, log, deadline, signal }));
   } catch (error) {
     const unsettled = batch.filter((member) => !outcomes.has(member));
     if (unsettled.length > 0 && !signal.aborted) {
       for (const [member, outcome] of outcomes) member.resolve(outcome);
       return { error, unsettled };
     }
-    rest = retry(error);
+    defaultOutcome = retry(error);
   }
-  for (const member of batch) member.resolve(outcomes.get(member) ?? rest);
+  for (const member of batch) member.resolve(outcomes.get(member) ?? defaultOutcome);
   return undefined;
 }
 
 /** Returns a retry unless `result` can be the outcome of many messages. */
 function sharedOutcome(result: unknown): Outcome {
-  if (!isOutcome(result)) return retry(noOutcome(result, false));
+  if (!isOutcome(result)) return retry(noOutcomeError(result, false));
   if (result.kind !== 'ack' || result.publish === undefined) return result;
   const accepted =
     'no messages to publish in the outcome of a whole batch. Pass that outcome to message.settle()';
-  return retry(refused('publish', result.publish, accepted));
+  return retry(optionError('publish', result.publish, accepted));
 }

@@ -1,6 +1,6 @@
 /** The selector stage. It writes selected values into the attributes of the wire contract, where all stages read them. */
 import { ATTRIBUTE, parseDeliveryOptions, without } from '../core/attributes.ts';
-import { refused, refusedAs, textOf } from '../core/errors.ts';
+import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import type { Middleware } from '../core/handler.ts';
 import type { Attributes, Message } from '../core/message.ts';
 import { anything, checkOptions, oneOf } from '../core/options.ts';
@@ -39,13 +39,13 @@ export type SelectOptions = Readonly<{
   onMissing?: 'deadLetter' | 'continue';
 }>;
 
-type Name = keyof Selectors;
-type Field = Readonly<{ name: Name; selector: ParsedSelector }>;
+type SelectorName = keyof Selectors;
+type Field = Readonly<{ name: SelectorName; selector: ParsedSelector }>;
 
-const DUE_TIME: readonly Name[] = ['delay', 'deliverAt'];
-const TIMING: readonly Name[] = [...DUE_TIME, 'scheduleKey'];
-const STREAM: readonly Name[] = ['sequence', 'sequenceKey'];
-const KEYS: readonly Name[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
+const DUE_TIME_FIELDS: readonly SelectorName[] = ['delay', 'deliverAt'];
+const TIMING_FIELDS: readonly SelectorName[] = [...DUE_TIME_FIELDS, 'scheduleKey'];
+const STREAM_FIELDS: readonly SelectorName[] = ['sequence', 'sequenceKey'];
+const KEY_FIELDS: readonly SelectorName[] = ['dedupId', 'scheduleKey', 'sequenceKey'];
 const SHAPE = {
   dedupId: anything,
   delay: anything,
@@ -72,7 +72,7 @@ export function select(selectors: Selectors, options: SelectOptions = {}): Middl
   const apply = compileSelectors(selectors, options);
   const middleware: Middleware = (next) => async (message, context) =>
     next(apply(message, context.isReturn), context);
-  const reselected = parseFields(selectors).filter(({ name }) => !TIMING.includes(name));
+  const reselected = parseFields(selectors).filter(({ name }) => !TIMING_FIELDS.includes(name));
   return withTraits(middleware, { selectors: reselected.map(({ selector }) => selector.read) });
 }
 
@@ -83,16 +83,16 @@ export function compileSelectors(
 ): (message: Message, isReturn?: boolean) => Message {
   const fields = parseFields(selectors);
   checkOptions<SelectOptions>(options, { onMissing: oneOf('deadLetter', 'continue') });
-  const timing = TIMING.find((name) => selectors[name] !== undefined);
-  if (timing !== undefined && selectors.sequence !== undefined && options.onMissing !== 'continue') {
+  const timingField = TIMING_FIELDS.find((name) => selectors[name] !== undefined);
+  if (timingField !== undefined && selectors.sequence !== undefined && options.onMissing !== 'continue') {
     const accepted = 'only one of them, because a message in a stream cannot be delayed';
-    throw refusedAs('select.sequence', `set together with select.${timing}`, accepted);
+    throw describedOptionError('select.sequence', `set together with select.${timingField}`, accepted);
   }
   return (message, isReturn = false) => {
     const isCancel = message.attributes[ATTRIBUTE.cancel] !== undefined;
-    const applied = isReturn ? TIMING : isCancel ? DUE_TIME : [];
-    const skipped = isResentAs(message, 'unordered') ? [...applied, ...STREAM] : applied;
-    const values: Partial<Record<Name, string>> = {};
+    const alreadyApplied = isReturn ? TIMING_FIELDS : isCancel ? DUE_TIME_FIELDS : [];
+    const skipped = isResentAs(message, 'unordered') ? [...alreadyApplied, ...STREAM_FIELDS] : alreadyApplied;
+    const values: Partial<Record<SelectorName, string>> = {};
     for (const field of fields.filter(({ name }) => !skipped.includes(name))) {
       try {
         values[field.name] = readField(field, message);
@@ -106,22 +106,22 @@ export function compileSelectors(
 
 function parseFields(selectors: Selectors): readonly Field[] {
   checkOptions<Selectors>(selectors, SHAPE, 'select');
-  const names = (Object.keys(SHAPE) as Name[]).filter((name) => selectors[name] !== undefined);
+  const names = (Object.keys(SHAPE) as SelectorName[]).filter((name) => selectors[name] !== undefined);
   if (names.length === 0)
-    throw refusedAs('select', 'empty', `one or more of ${Object.keys(SHAPE).join(', ')}`);
-  if (DUE_TIME.every((name) => names.includes(name)))
-    throw refusedAs('select.deliverAt', 'set together with select.delay', 'only one of them');
+    throw describedOptionError('select', 'empty', `one or more of ${Object.keys(SHAPE).join(', ')}`);
+  if (DUE_TIME_FIELDS.every((name) => names.includes(name)))
+    throw describedOptionError('select.deliverAt', 'set together with select.delay', 'only one of them');
   return names.map((name) => {
     const [path, selector] = [`select.${name}`, selectors[name]];
-    if (Array.isArray(selector) && !KEYS.includes(name))
-      throw refused(path, selector, 'one selector, because only a key can be a list');
+    if (Array.isArray(selector) && !KEY_FIELDS.includes(name))
+      throw optionError(path, selector, 'one selector, because only a key can be a list');
     return { name, selector: parseSelector(path, selector) };
   });
 }
 
 function readField({ name, selector }: Field, message: Message): string {
   const value = readSelector(selector, message);
-  if (KEYS.includes(name)) return value;
+  if (KEY_FIELDS.includes(name)) return value;
   try {
     parseDeliveryOptions({
       attributes: { [name]: value },
@@ -135,11 +135,12 @@ function readField({ name, selector }: Field, message: Message): string {
 }
 
 function merge({ attributes, orderingKey }: Message, values: Attributes, isLenient: boolean): Attributes {
-  const hasDueTime = DUE_TIME.some((name) => name in values);
-  const own = hasDueTime ? without(attributes, DUE_TIME) : attributes;
-  const all = { ...own, ...values };
-  const isInStream = ATTRIBUTE.sequence in all && (ATTRIBUTE.sequenceKey in all || orderingKey !== undefined);
+  const hasDueTime = DUE_TIME_FIELDS.some((name) => name in values);
+  const existing = hasDueTime ? without(attributes, DUE_TIME_FIELDS) : attributes;
+  const combined = { ...existing, ...values };
+  const isInStream =
+    ATTRIBUTE.sequence in combined && (ATTRIBUTE.sequenceKey in combined || orderingKey !== undefined);
   // A number without its key, or a key without its number, would be a dead letter after all.
-  if (!isLenient || isInStream) return all;
-  return { ...own, ...without(values, STREAM) };
+  if (!isLenient || isInStream) return combined;
+  return { ...existing, ...without(values, STREAM_FIELDS) };
 }

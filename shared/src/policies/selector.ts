@@ -1,5 +1,5 @@
 /** Reads a value from a message's attributes or JSON body. The message is never changed. */
-import { PermanentError, refused, textOf } from '../core/errors.ts';
+import { PermanentError, optionError, textOf } from '../core/errors.ts';
 import { byteLength, LIMITS, type Message } from '../core/message.ts';
 import { checkJsonDepth, JsonError } from '../input/json.ts';
 
@@ -15,7 +15,7 @@ export type Selector = string | readonly string[] | ((message: Message) => unkno
 /** A validated selector. `label` names it in errors, for example `select.dedupId (body:/id)`. */
 export type ParsedSelector = Readonly<{ label: string; read: (message: Message) => string }>;
 
-const FORM = '"attribute:NAME", or "body:" and a JSON Pointer, for example "body:/order/id"';
+const SELECTOR_FORMAT = '"attribute:NAME", or "body:" and a JSON Pointer, for example "body:/order/id"';
 
 /** Throws ConfigError `INVALID_OPTION` that names `path`. */
 export function parseSelector(path: string, selector: unknown): ParsedSelector {
@@ -26,7 +26,7 @@ export function parseSelector(path: string, selector: unknown): ParsedSelector {
     const read = parseSource(path, selector);
     return { label: `${path} (${String(selector)})`, read: (message) => toText(read(message)) };
   }
-  if (selector.length === 0) throw refused(path, selector, 'at least one selector');
+  if (selector.length === 0) throw optionError(path, selector, 'at least one selector');
   const parts = selector.map((part: unknown, index) => parseSource(`${path}[${index}]`, part));
   return {
     label: `${path} (${selector.join(', ')})`,
@@ -51,23 +51,24 @@ export const selectorFailed = ({ label }: Pick<ParsedSelector, 'label'>, problem
   new PermanentError('SELECTOR_FAILED', `Selector ${label} failed: ${problem}`);
 
 function parseSource(path: string, source: unknown): (message: Message) => unknown {
-  if (typeof source !== 'string') throw refused(path, source, FORM);
+  if (typeof source !== 'string') throw optionError(path, source, SELECTOR_FORMAT);
   const name = /^attribute:(.+)$/s.exec(source)?.[1];
-  if (name !== undefined) return ({ attributes }) => member(attributes, name);
-  if (!/^body:(?:\/|$)/.test(source) || /~(?![01])/.test(source)) throw refused(path, source, FORM);
+  if (name !== undefined) return ({ attributes }) => ownProperty(attributes, name);
+  if (!/^body:(?:\/|$)/.test(source) || /~(?![01])/.test(source))
+    throw optionError(path, source, SELECTOR_FORMAT);
   const keys = source
     .split('/')
     .slice(1)
     .map((key) => key.replaceAll('~1', '/').replaceAll('~0', '~'));
   return ({ data }) => {
     const body = parseOnce(data);
-    const value = keys.reduce(member, body.value);
+    const value = keys.reduce(ownProperty, body.value);
     return typeof value === 'number' && !Number.isSafeInteger(value) ? findDigits(body.text, keys) : value;
   };
 }
 
 /** Inherited properties and an array's `length` are not part of the JSON. */
-const member = (holder: unknown, key: string): unknown =>
+const ownProperty = (holder: unknown, key: string): unknown =>
   typeof holder === 'object' && holder !== null && Object.prototype.propertyIsEnumerable.call(holder, key)
     ? Reflect.get(holder, key)
     : undefined;
@@ -99,9 +100,9 @@ function findDigits(json: string, keys: readonly string[]): string | undefined {
 
 /** A regular expression would overflow its stack on a string with millions of escapes. */
 function endOfString(json: string, start: number): number {
-  let at = start + 1;
-  while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
-  return at + 1;
+  let index = start + 1;
+  while (json[index] !== '"') index += json[index] === '\\' ? 2 : 1;
+  return index + 1;
 }
 
 type Body = Readonly<{ text: string; value: unknown }>;

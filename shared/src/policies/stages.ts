@@ -42,8 +42,8 @@ export function policyStages(
   ports: PolicyPorts,
 ): Partial<Record<PolicyName, Middleware>> {
   const build = <Name extends PolicyName & StageOption>(name: Name): [Name, Middleware][] => {
-    const own = settings[name];
-    return own === undefined ? [] : [[name, BUILDERS[name](own, ports)]];
+    const policySettings = settings[name];
+    return policySettings === undefined ? [] : [[name, BUILDERS[name](policySettings, ports)]];
   };
   return Object.fromEntries(POLICY_NAMES.flatMap(build));
 }

@@ -68,10 +68,10 @@ export async function beginOn(
   { timeoutMs, idleTimeoutMs = timeoutMs, lockTimeoutMs, setup }: TransactionLimits,
 ): Promise<Transaction> {
   const { query, release } = connection;
-  let isOver = false;
+  let hasEnded = false;
   const rollback = async (): Promise<void> => {
-    if (isOver) return;
-    isOver = true;
+    if (hasEnded) return;
+    hasEnded = true;
     // ROLLBACK would wait behind a statement that the user's code has left running.
     if (connection.isBusy()) return release(true);
     await query('rollback', 'rollback').then(
@@ -81,25 +81,25 @@ export async function beginOn(
   };
   try {
     const session = sessionLimits.get(pool) ?? (await readSessionLimits(pool, query));
-    const lower = (ms: number, limit: number): number => Math.min(Math.max(Math.ceil(ms), 1), limit);
-    const idleMs = lower(idleTimeoutMs, session.idle);
+    const clampMs = (ms: number, limit: number): number => Math.min(Math.max(Math.ceil(ms), 1), limit);
+    const idleMs = clampMs(idleTimeoutMs, session.idle);
     const statements = [
       'begin isolation level read committed',
-      `set local statement_timeout = ${lower(timeoutMs, session.statement)}`,
+      `set local statement_timeout = ${clampMs(timeoutMs, session.statement)}`,
       `set local idle_in_transaction_session_timeout = ${idleMs}`,
-      lockTimeoutMs !== undefined && `set local lock_timeout = ${lower(lockTimeoutMs, session.lock)}`,
+      lockTimeoutMs !== undefined && `set local lock_timeout = ${clampMs(lockTimeoutMs, session.lock)}`,
       setup,
     ];
     await query('begin', statements.filter(Boolean).join('; '));
-    const shortIdleMs = lower(Math.max(callTimeoutMs, MIN_IDLE_MS), idleMs);
+    const shortIdleMs = clampMs(Math.max(callTimeoutMs, MIN_IDLE_MS), idleMs);
     return {
       query,
-      own: connection.ownWithin(timeoutMs + callTimeoutMs),
+      own: connection.userQueriesWithin(timeoutMs + callTimeoutMs),
       shortenIdleSql: `set_config('idle_in_transaction_session_timeout', '${shortIdleMs}', true)`,
       rollback,
       async commit() {
         await query('commit', 'commit');
-        isOver = true;
+        hasEnded = true;
         release();
       },
     };

@@ -6,7 +6,7 @@
  * ID first, and its later statements have no effect under any other ID.
  */
 import { driverErrorOf } from '../core/driver-error.ts';
-import { PermanentError, refused, refusedAs, TransientError } from '../core/errors.ts';
+import { PermanentError, optionError, describedOptionError, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
@@ -107,7 +107,7 @@ export function transactionOrPoolCheck(log: Log, instead: string): (tx: unknown)
 /** Throws ConfigError unless `tx` can be a transaction. `instead` names the call to use with a pool. */
 export function checkTransaction(tx: unknown, instead: string): void {
   if (isPool(tx))
-    throw refusedAs(
+    throw describedOptionError(
       'tx',
       'a pool, whose statements a rollback does not undo',
       `a transaction. Use ${instead}`,
@@ -118,6 +118,6 @@ export function checkTransaction(tx: unknown, instead: string): void {
   );
   if (isOrm || typeof propertyOf(tx, 'query') !== 'function') {
     const adapter = 'an adapter from pubsub-guarantees/orm, such as fromPrisma(tx)';
-    throw refused('tx', tx, `a transaction of pg, or an ORM's transaction in ${adapter}`);
+    throw optionError('tx', tx, `a transaction of pg, or an ORM's transaction in ${adapter}`);
   }
 }

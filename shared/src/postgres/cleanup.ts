@@ -5,7 +5,7 @@ import type { Log } from '../core/log.ts';
 import { jsonOf, type Statement } from './connection.ts';
 
 /** Small enough that no other statement waits long. */
-const BATCH = 1_000;
+const BATCH_SIZE = 1_000;
 /** A process deletes up to twice as many rows as it writes. */
 const WRITES_PER_BATCH = 500;
 const INTERVAL_MS = 60_000;
@@ -44,7 +44,7 @@ export type Cleanup = Readonly<{
 
 export function expiryCleanup({ query, clock, log, event, statements }: CleanupPorts): Cleanup {
   const deleteBatch = async (statement: string): Promise<number> => {
-    const [row] = await query('a deletion of expired rows', statement, [BATCH]);
+    const [row] = await query('a deletion of expired rows', statement, [BATCH_SIZE]);
     return jsonOf<number>(row, 'answer');
   };
   // The random start lets short-lived processes, taken together, delete at the same rate.
@@ -54,7 +54,8 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
   const run = async (): Promise<void> => {
     dueAtMs = clock.monotonic() + INTERVAL_MS;
     try {
-      for (const statement of statements) if ((await deleteBatch(statement)) === BATCH) dueAtMs = -Infinity;
+      for (const statement of statements)
+        if ((await deleteBatch(statement)) === BATCH_SIZE) dueAtMs = -Infinity;
     } catch (error) {
       // An earlier statement may have found a backlog, which must not repeat the failing one without a pause.
       dueAtMs = clock.monotonic() + INTERVAL_MS;
@@ -72,7 +73,8 @@ export function expiryCleanup({ query, clock, log, event, statements }: CleanupP
     async deleteExpired() {
       let total = 0;
       for (const statement of statements) {
-        for (let count = BATCH; count === BATCH; total += count) count = await deleteBatch(statement);
+        for (let count = BATCH_SIZE; count === BATCH_SIZE; total += count)
+          count = await deleteBatch(statement);
       }
       return total;
     },

@@ -25,7 +25,7 @@ export type PostgresPool = PostgresQueries &
   }>;
 
 export type Statement = (
-  what: string,
+  operation: string,
   text: string,
   values?: readonly unknown[],
 ) => Promise<readonly PostgresRow[]>;
@@ -36,7 +36,7 @@ export type Connection = Readonly<{
    * For the user's statements. The connection is destroyed if one takes longer than `limitMs`. Errors are the client's own,
    * except for a broken connection (`STORE_UNAVAILABLE`) and contention (`TRANSACTION_CONTENTION`).
    */
-  ownWithin(limitMs: number): PostgresQueries;
+  userQueriesWithin(limitMs: number): PostgresQueries;
   /** Returns true while a statement is waiting for its result. */
   isBusy(): boolean;
   /** Pass `destroy` if a result is unknown or a transaction is still open. */

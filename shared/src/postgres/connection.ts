@@ -17,7 +17,7 @@ import type {
   PostgresRow,
   Statement,
 } from './client-types.ts';
-import { isTooSlow, isUnknown, translate } from './errors.ts';
+import { isStatementTimeout, isResultUnknown, translateError } from './errors.ts';
 import { destroySocket, preparePool } from './pool.ts';
 import { checkParameters } from './text.ts';
 
@@ -39,14 +39,14 @@ export type Connections = Readonly<{
 /** The `error` event only reports a broken connection, which the next call reports too. */
 const ignore = (): void => {};
 /** The reserved connection is released after this idle time, because `pool.end()` waits for it. */
-const KEPT_MS = 1_500;
+const RESERVED_IDLE_MS = 1_500;
 const FAIL_TRANSACTION = `do $$ begin raise exception 'the client could not send a statement'; end $$`;
 
 export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number): Connections {
   preparePool(pool);
-  const timeout = (what: string, ms: number): Error =>
+  const timeoutError = (operation: string, ms: number): Error =>
     storeUnavailable(
-      `Postgres did not respond within ${ms} ms (${what}). Check the database and the pool size.`,
+      `Postgres did not respond within ${ms} ms (${operation}). Check the database and the pool size.`,
     );
 
   const connect = async (): Promise<PostgresClient> => {
@@ -56,12 +56,12 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
         clock,
         limitMs,
         () => connecting,
-        () => timeout('connect', limitMs),
+        () => timeoutError('connect', limitMs),
       );
     } catch (error) {
       // A connection that arrives late goes back to the pool.
-      connecting.then((late) => late.release(), ignore);
-      throw translate('connect', error);
+      connecting.then((lateClient) => lateClient.release(), ignore);
+      throw translateError('connect', error);
     }
   };
 
@@ -69,36 +69,36 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     const client = await connect();
     client.on?.('error', ignore);
     // Statements are queued, because the caller may not await each one.
-    let last: Promise<unknown> = Promise.resolve();
-    let open = 0;
-    let isOver = false;
+    let queueTail: Promise<unknown> = Promise.resolve();
+    let pendingStatements = 0;
+    let isReleased = false;
     const release = (destroy = false): void => {
-      if (isOver) return;
-      isOver = true;
+      if (isReleased) return;
+      isReleased = true;
       client.off?.('error', ignore);
       client.release(destroy);
       if (!destroy) return;
       destroySocket(client);
-      if (open > 0) reaper.abandon(client);
+      if (pendingStatements > 0) reaper.abandon(client);
     };
     /** The limit includes the wait behind earlier statements. */
-    const inTurn = <Value>(what: string, ms: number, work: () => Promise<Value>): Promise<Value> => {
-      open += 1;
-      const mine = last
+    const enqueue = <Value>(operation: string, ms: number, work: () => Promise<Value>): Promise<Value> => {
+      pendingStatements += 1;
+      const queued = queueTail
         .then(() => {
-          if (isOver) throw storeUnavailable(`The Postgres connection is already closed (${what}).`);
+          if (isReleased) throw storeUnavailable(`The Postgres connection is already closed (${operation}).`);
           return work();
         })
-        .finally(() => (open -= 1));
-      last = mine.catch(ignore);
-      const late = (): Error => {
+        .finally(() => (pendingStatements -= 1));
+      queueTail = queued.catch(ignore);
+      const onTimeout = (): Error => {
         release(true);
-        return timeout(what, ms);
+        return timeoutError(operation, ms);
       };
-      return withTimeLimit(clock, ms, () => mine, late);
+      return withTimeLimit(clock, ms, () => queued, onTimeout);
     };
     /** A client-side failure must abort the transaction too. Otherwise a caller that catches it would commit the rest. */
-    const ownStatement: PostgresQueries['query'] = async (text, values) => {
+    const runUserStatement: PostgresQueries['query'] = async (text, values) => {
       try {
         return await client.query(text, values);
       } catch (error) {
@@ -108,75 +108,77 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
           throw error;
         }
         // It would be as slow the next time, so it counts as the caller's failure.
-        if (isTooSlow(error)) throw error;
-        const known = translate('a statement', error);
-        if (isUnknown(known)) release(true);
-        throw known instanceof TransientError && known.code !== 'STORE_REFUSED' ? known : error;
+        if (isStatementTimeout(error)) throw error;
+        const translated = translateError('a statement', error);
+        if (isResultUnknown(translated)) release(true);
+        throw translated instanceof TransientError && translated.code !== 'STORE_REFUSED'
+          ? translated
+          : error;
       }
     };
     const ownWithin = (ms: number): PostgresQueries => ({
-      query: (text, values) => inTurn('a statement', ms, () => ownStatement(text, values)),
+      query: (text, values) => enqueue('a statement', ms, () => runUserStatement(text, values)),
     });
     return {
       release,
-      isBusy: () => open > 0,
-      ownWithin,
-      async query(what, text, values = []) {
-        checkParameters(what, values);
+      isBusy: () => pendingStatements > 0,
+      userQueriesWithin: ownWithin,
+      async query(operation, text, values = []) {
+        checkParameters(operation, values);
         try {
-          const { rows } = await inTurn(what, limitMs, () =>
+          const { rows } = await enqueue(operation, limitMs, () =>
             client.query(tagStatement(client, text), [...values]),
           );
           reaper.retry();
           return rows;
         } catch (error) {
-          const known = translate(what, error);
-          if (isUnknown(known)) release(true);
-          throw known;
+          const translated = translateError(operation, error);
+          if (isResultUnknown(translated)) release(true);
+          throw translated;
         }
       },
     };
   };
 
-  const query: Statement = async (what, text, values) => {
+  const query: Statement = async (operation, text, values) => {
     const connection = await take();
     try {
-      return await connection.query(what, text, values);
+      return await connection.query(operation, text, values);
     } finally {
       connection.release();
     }
   };
-  const reaper = backendReaper((text, values) => query('a cleanup', text, values), limitMs, isUnknown);
+  const reaper = backendReaper((text, values) => query('a cleanup', text, values), limitMs, isResultUnknown);
 
-  let held: Connection | undefined;
+  let reserved: Connection | undefined;
   let last: Promise<unknown> = Promise.resolve();
-  let cancelReturn = (): void => {};
-  const keepers = new Set<AbortSignal>();
-  const returnLater = (): void => {
-    cancelReturn = clock.after(KEPT_MS, () => {
-      for (const signal of keepers) if (signal.aborted) keepers.delete(signal);
-      if (keepers.size > 0) return returnLater();
-      held?.release();
-      held = undefined;
+  let cancelRelease = (): void => {};
+  const reservationSignals = new Set<AbortSignal>();
+  const scheduleRelease = (): void => {
+    cancelRelease = clock.after(RESERVED_IDLE_MS, () => {
+      for (const signal of reservationSignals) if (signal.aborted) reservationSignals.delete(signal);
+      if (reservationSignals.size > 0) return scheduleRelease();
+      reserved?.release();
+      reserved = undefined;
     });
   };
-  const onKept = async (what: string, text: string, values?: readonly unknown[]) => {
-    cancelReturn();
-    held ??= await take();
+  const queryReserved = async (operation: string, text: string, values?: readonly unknown[]) => {
+    cancelRelease();
+    reserved ??= await take();
     try {
-      return await held.query(what, text, values);
+      return await reserved.query(operation, text, values);
     } catch (error) {
-      if (isUnknown(error)) held = undefined;
+      if (isResultUnknown(error)) reserved = undefined;
       throw error;
     } finally {
-      returnLater();
+      scheduleRelease();
     }
   };
   /** Queues the calls, because a connection runs one statement at a time. */
-  const kept: Statement = (what, text, values) => {
-    const mine = last.then(() => onKept(what, text, values));
-    last = mine.catch(ignore);
-    return mine;
+  const kept: Statement = (operation, text, values) => {
+    const queued = last.then(() => queryReserved(operation, text, values));
+    last = queued.catch(ignore);
+    return queued;
   };
 
   return {
@@ -184,7 +186,7 @@ export function connectionsOf(pool: PostgresPool, clock: Clock, limitMs: number)
     take,
     kept,
     begin: async (limits) => beginOn(pool, await take(), limitMs, limits),
-    keepUntil: (signal) => void keepers.add(signal),
+    keepUntil: (signal) => void reservationSignals.add(signal),
   };
 }
 

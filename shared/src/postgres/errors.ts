@@ -7,10 +7,10 @@
  */
 import { ConfigError, PermanentError, storeUnavailable, textOf, TransientError } from '../core/errors.ts';
 
-type Verdict = 'unknown' | 'contention' | 'denied' | 'missing' | 'refused' | 'other';
+type ErrorCategory = 'unknown' | 'contention' | 'denied' | 'missing' | 'refused' | 'other';
 
 /** Looked up by the full code first, then by its two-character class. */
-const VERDICTS: Readonly<Record<string, Verdict>> = {
+const CATEGORIES: Readonly<Record<string, ErrorCategory>> = {
   // Connection exceptions, and a server that runs out of memory, connections or disk.
   '08': 'unknown',
   '53': 'unknown',
@@ -42,12 +42,12 @@ const VERDICTS: Readonly<Record<string, Verdict>> = {
   '23': 'refused',
 };
 
-function verdictOf(error: unknown): Verdict {
+function categoryOf(error: unknown): ErrorCategory {
   const state = sqlState(error);
   // Client and network errors, such as "Connection terminated unexpectedly", have no SQLSTATE.
   if (state === undefined) return 'unknown';
   if (state === '08P01' && isStatementError(error)) return 'other';
-  return VERDICTS[state] ?? VERDICTS[state.slice(0, 2)] ?? 'other';
+  return CATEGORIES[state] ?? CATEGORIES[state.slice(0, 2)] ?? 'other';
 }
 
 /**
@@ -61,11 +61,11 @@ function isStatementError(error: unknown): boolean {
 }
 
 /** Converts a driver's error to a library error. The library's own errors are returned unchanged. */
-export function translate(what: string, error: unknown): Error {
+export function translateError(operation: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
-  const text = `Postgres: ${what}: ${textOf(error)}`;
-  switch (verdictOf(error)) {
+  const text = `Postgres: ${operation}: ${textOf(error)}`;
+  switch (categoryOf(error)) {
     case 'unknown':
       return storeUnavailable(text, error);
     case 'contention':
@@ -83,15 +83,15 @@ export function translate(what: string, error: unknown): Error {
   }
 }
 
-export const isUnknown = (error: unknown): boolean =>
+export const isResultUnknown = (error: unknown): boolean =>
   error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
 
 /** A statement ran into its `statement_timeout`. */
-export const isTooSlow = (error: unknown): boolean => sqlState(error) === '57014';
+export const isStatementTimeout = (error: unknown): boolean => sqlState(error) === '57014';
 
 /** A deadlock, a serialization failure or a lock timeout. A slow statement is left out, because it would be as slow again. */
 export const isContention = (error: unknown): boolean =>
-  verdictOf(error) === 'contention' && !isTooSlow(error);
+  categoryOf(error) === 'contention' && !isStatementTimeout(error);
 
 export const isFromServer = (error: unknown): boolean => sqlState(error) !== undefined;
 
@@ -108,16 +108,16 @@ function sqlState(error: unknown): string | undefined {
 }
 
 /** Returns true if a retry may succeed. The transaction was rolled back, or its result is unknown. */
-export const mayRunAgain = (error: unknown): error is TransientError =>
+export const isRetryable = (error: unknown): error is TransientError =>
   error instanceof TransientError &&
   (error.code === 'STORE_UNAVAILABLE' || error.code === 'TRANSACTION_CONTENTION');
 
 /** Searches the chain of causes, because ORMs wrap their driver's errors. */
 export function isCausedBy(error: unknown, cause: unknown): boolean {
   const seen = new Set<unknown>();
-  for (let one = error; one instanceof Error && !seen.has(one); one = one.cause) {
-    if (one === cause) return true;
-    seen.add(one);
+  for (let current = error; current instanceof Error && !seen.has(current); current = current.cause) {
+    if (current === cause) return true;
+    seen.add(current);
   }
   return false;
 }

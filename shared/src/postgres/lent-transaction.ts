@@ -8,35 +8,36 @@
 import { ConfigError, PermanentError } from '../core/errors.ts';
 import type { PostgresQueries } from './connection.ts';
 
-export type LentTransaction = Readonly<{
+export type HandlerTransaction = Readonly<{
   tx: PostgresQueries;
   /** Returns the last error of a statement, even if the handler caught it. */
   failure(): unknown;
   /** Throws `TRANSACTION_HELD` if a statement was rejected with it, even if the handler caught the error. */
-  assertNoneRefused(): void;
+  assertNoneRejected(): void;
   /** Rejects later statements with `TRANSACTION_OVER`. Otherwise each would commit by itself. */
   close(): void;
 }>;
 
 const COMMENTS = String.raw`(?:\s|--[^\n]*(?:\n|$)|/\*(?:[^*]|\*(?!/))*\*/)*`;
-const of = (words: string): RegExp => new RegExp(`^${COMMENTS}${words}${COMMENTS};?${COMMENTS}$`, 'i');
+const statementPattern = (keywords: string): RegExp =>
+  new RegExp(`^${COMMENTS}${keywords}${COMMENTS};?${COMMENTS}$`, 'i');
 
 /** Matches only a BEGIN without options, because a savepoint cannot have its own isolation level. */
-const BEGIN = of(String.raw`(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)`);
-const COMMIT = of(String.raw`(?:commit|end)(?:\s+(?:work|transaction))?`);
-const ROLLBACK = of(String.raw`(?:rollback|abort)(?:\s+(?:work|transaction))?`);
+const BEGIN = statementPattern(String.raw`(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)`);
+const COMMIT = statementPattern(String.raw`(?:commit|end)(?:\s+(?:work|transaction))?`);
+const ROLLBACK = statementPattern(String.raw`(?:rollback|abort)(?:\s+(?:work|transaction))?`);
 const CONTROL = new RegExp(
   `^${COMMENTS}(?:begin|start\\s+transaction|commit|end|abort|prepare\\s+transaction|rollback(?!\\s+(?:(?:work|transaction)\\s+)?to\\b))\\b`,
   'i',
 );
 
-export function lendTransaction(own: PostgresQueries): LentTransaction {
-  let isOver = false;
+export function createHandlerTransaction(queries: PostgresQueries): HandlerTransaction {
+  let isClosed = false;
   let failure: unknown;
-  let refusal: ConfigError | undefined;
+  let controlError: ConfigError | undefined;
   let isNested = false;
 
-  const nested = (text: string): string => {
+  const toSavepointSql = (text: string): string => {
     if (!CONTROL.test(text)) return text;
     if (!isNested && BEGIN.test(text)) {
       isNested = true;
@@ -46,25 +47,25 @@ export function lendTransaction(own: PostgresQueries): LentTransaction {
       isNested = false;
       return `${COMMIT.test(text) ? 'release' : 'rollback to'} savepoint lent`;
     }
-    const said = JSON.stringify(text.slice(0, 40));
-    refusal ??= new ConfigError(
+    const excerpt = JSON.stringify(text.slice(0, 40));
+    controlError ??= new ConfigError(
       'TRANSACTION_HELD',
-      `The handler sent ${said}, but the library controls this transaction. You can only nest one plain BEGIN with its COMMIT or ROLLBACK at a time.`,
+      `The handler sent ${excerpt}, but the library controls this transaction. You can only nest one plain BEGIN with its COMMIT or ROLLBACK at a time.`,
     );
-    throw refusal;
+    throw controlError;
   };
 
   return {
     tx: {
       // Like `pg`, this also accepts a query object with a `text` property.
-      async query(given: unknown, ...rest: [values?: unknown[]]) {
+      async query(statement: unknown, ...rest: [values?: unknown[]]) {
         try {
-          if (isOver)
+          if (isClosed)
             throw new PermanentError(
               'TRANSACTION_OVER',
               'The transaction has ended. Await every query before your function returns.',
             );
-          return await own.query(statementOf(given, nested) as string, ...rest);
+          return await queries.query(statementOf(statement, toSavepointSql) as string, ...rest);
         } catch (error) {
           failure = error;
           throw error;
@@ -72,16 +73,16 @@ export function lendTransaction(own: PostgresQueries): LentTransaction {
       },
     },
     failure: () => failure,
-    assertNoneRefused() {
-      if (refusal !== undefined) throw refusal;
+    assertNoneRejected() {
+      if (controlError !== undefined) throw controlError;
     },
-    close: () => void (isOver = true),
+    close: () => void (isClosed = true),
   };
 }
 
-function statementOf(given: unknown, nested: (text: string) => string): unknown {
-  if (typeof given === 'string') return nested(given);
-  if (typeof given !== 'object' || given === null || !('text' in given)) return given;
-  const { text } = given;
-  return typeof text === 'string' ? { ...given, text: nested(text) } : given;
+function statementOf(statement: unknown, toSavepointSql: (text: string) => string): unknown {
+  if (typeof statement === 'string') return toSavepointSql(statement);
+  if (typeof statement !== 'object' || statement === null || !('text' in statement)) return statement;
+  const { text } = statement;
+  return typeof text === 'string' ? { ...statement, text: toSavepointSql(text) } : statement;
 }

@@ -4,7 +4,7 @@
  *
  * LISTEN is session state, so the connection must bypass any pooler in transaction mode.
  */
-import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
 import { unlessAborted, withTimeLimit } from '../async/time-limit.ts';
 import { type Clock, sleep } from '../core/clock.ts';
 import { ConfigError, storeUnavailable, textOf } from '../core/errors.ts';
@@ -21,7 +21,7 @@ export type ListeningClient = Readonly<{
   on(event: 'error' | 'end', listener: (error?: Error) => void): unknown;
 }>;
 
-const PAUSES: Growth = { minMs: 200, maxMs: 30_000 };
+const RECONNECT_BACKOFF: BackoffRange = { minMs: 200, maxMs: 30_000 };
 /** A listener sends nothing by itself, so only a probe reveals a silent connection. */
 const PROBE_INTERVAL_MS = 15_000;
 /** Keeps a worker's shutdown short if the server does not confirm the close. */
@@ -35,16 +35,16 @@ export type ListenPorts = Readonly<{
 }>;
 
 /**
- * Calls `notified` for each notification, and without a payload after each connection. Resolves when `signal` is
+ * Calls `onNotification` for each notification, and without a payload after each connection. Resolves when `signal` is
  * aborted.
  */
-export async function listening(
+export async function listenForNotifications(
   { open, clock, log, random }: ListenPorts,
   channel: string,
-  notified: (payload?: string) => void,
+  onNotification: (payload?: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const within = (ms: number, call: () => Promise<unknown>): Promise<unknown> =>
+  const withTimeout = (ms: number, call: () => Promise<unknown>): Promise<unknown> =>
     withTimeLimit(clock, ms, call, () => storeUnavailable(`Postgres did not respond within ${ms} ms.`));
   let failures = 0;
   while (!signal.aborted) {
@@ -56,20 +56,20 @@ export async function listening(
       );
     }
     const broken = new AbortController();
-    const breakOff = (): void => broken.abort();
-    client.on('error', breakOff);
-    client.on('end', breakOff);
-    signal.addEventListener('abort', breakOff);
+    const markBroken = (): void => broken.abort();
+    client.on('error', markBroken);
+    client.on('end', markBroken);
+    signal.addEventListener('abort', markBroken);
     const call = (work: () => Promise<unknown>): Promise<unknown> =>
-      within(HANDSHAKE_TIMEOUT_MS, () => unlessAborted(signal, work));
+      withTimeout(HANDSHAKE_TIMEOUT_MS, () => unlessAborted(signal, work));
     // Repeating LISTEN has no effect, so it doubles as the probe.
     const listen = (): Promise<unknown> => call(() => client.query(`listen ${quote(channel)}`));
     try {
-      client.on('notification', ({ payload }) => notified(payload));
+      client.on('notification', ({ payload }) => onNotification(payload));
       await call(() => client.connect());
       await listen();
       failures = 0;
-      notified();
+      onNotification();
       for (;;) {
         await sleep(clock, PROBE_INTERVAL_MS, broken.signal);
         if (broken.signal.aborted) break;
@@ -83,9 +83,9 @@ export async function listening(
         });
       }
     }
-    signal.removeEventListener('abort', breakOff);
-    await within(CLOSE_TIMEOUT_MS, () => client.end()).catch(() => destroySocket(client));
+    signal.removeEventListener('abort', markBroken);
+    await withTimeout(CLOSE_TIMEOUT_MS, () => client.end()).catch(() => destroySocket(client));
     failures += 1;
-    await sleep(clock, pauseAfter(failures, PAUSES) * (0.5 + random()), signal);
+    await sleep(clock, pauseAfter(failures, RECONNECT_BACKOFF) * (0.5 + random()), signal);
   }
 }

@@ -14,7 +14,7 @@ function literalOf(text: string): string {
 }
 
 /** PL/pgSQL rejects a plain `select`. Nothing is indented, so that a function body keeps its bytes. */
-const executed = (statements: readonly string[]): string[] =>
+const toExecuteStatements = (statements: readonly string[]): string[] =>
   statements.map((text) => `execute ${literalOf(text)};`);
 
 /**
@@ -23,19 +23,19 @@ const executed = (statements: readonly string[]): string[] =>
  */
 function planBlock(plan: MigrationPlan): string {
   const { schema, table, migrations, always = [] } = plan;
-  const versions = `${quote(schema)}.${table}`;
+  const versionTable = `${quote(schema)}.${table}`;
   return [
     'do $migration$ begin',
     `perform pg_advisory_xact_lock(hashtextextended('${migrationLock(schema)}', 0));`,
     `if not exists (select from pg_namespace where nspname = '${schema}') then create schema ${quote(schema)}; end if;`,
     `${createVersionTable(plan)};`,
     ...migrations.flatMap(({ version, statements }) => [
-      `\nif not exists (select from ${versions} where v = ${version}) then`,
-      ...executed(statements),
-      `insert into ${versions} (v, at) values (${version}, clock_timestamp());`,
+      `\nif not exists (select from ${versionTable} where v = ${version}) then`,
+      ...toExecuteStatements(statements),
+      `insert into ${versionTable} (v, at) values (${version}, clock_timestamp());`,
       'end if;',
     ]),
-    ...executed(always),
+    ...toExecuteStatements(always),
     'end $migration$;',
   ].join('\n');
 }

@@ -41,12 +41,12 @@ export function grantStatements(
   { tables, sequences = [], functions = [] }: Privileges,
 ): readonly string[] {
   if (accounts.length === 0) return [];
-  const s = quote(schema);
+  const quotedSchema = quote(schema);
   return [
-    `usage on schema ${s}`,
-    ...Object.entries(tables).map(([table, privileges]) => `${privileges} on ${s}.${table}`),
-    ...sequences.map((name) => `usage on sequence ${s}.${name}`),
-    ...functions.map((name) => `execute on function ${s}.${name}`),
+    `usage on schema ${quotedSchema}`,
+    ...Object.entries(tables).map(([table, privileges]) => `${privileges} on ${quotedSchema}.${table}`),
+    ...sequences.map((name) => `usage on sequence ${quotedSchema}.${name}`),
+    ...functions.map((name) => `execute on function ${quotedSchema}.${name}`),
   ].map((privilege) => `grant ${privilege} to ${accounts.map(quote).join(', ')}`);
 }
 
@@ -59,43 +59,43 @@ export const createVersionTable = ({ schema, table }: MigrationPlan): string =>
 /** Limit for one statement of a migration. */
 export const MIGRATION_TIMEOUT_MS = 600_000;
 /** A migration holds exclusive locks, so a stalled migrator must lose them quickly. */
-const IDLE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 /**
  * Statements queue behind a waiting migration, so this is below the 1.5 s that a job worker waits for a lock. It is above
  * the default `deadlock_timeout`, after which Postgres cancels an autovacuum that holds the lock.
  */
-const LOCK_MS = 1_100;
-const PAUSE_MS = 500;
+const LOCK_TIMEOUT_MS = 1_100;
+const RETRY_DELAY_MS = 500;
 /** Enough attempts to outlast a transaction that holds a lock for ten minutes. */
-const TRIES = 375;
+const MAX_RETRIES = 375;
 
 /**
  * Returns the version of the last migration. Rejects with TransientError `TRANSACTION_CONTENTION` if another
  * transaction never releases its locks.
  */
-export async function migrateBy(
+export async function runMigrationPlan(
   connections: Pick<Connections, 'begin'>,
   clock: Clock,
   plan: MigrationPlan,
 ): Promise<number> {
   const { schema, table, migrations, always = [] } = plan;
   const version = `${quote(schema)}.${table}`;
-  await tried(connections, clock, schema, async ({ query }) => {
+  await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
     // Check first, because the account may own an existing schema without the privilege to create one.
-    const there = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
-    if (there.length === 0) await query('migrate', `create schema ${quote(schema)}`);
+    const rows = await query('migrate', `select 1 from pg_namespace where nspname = $1`, [schema]);
+    if (rows.length === 0) await query('migrate', `create schema ${quote(schema)}`);
     await query('migrate', createVersionTable(plan));
   });
   for (const { version: number, statements } of migrations) {
-    await tried(connections, clock, schema, async ({ query }) => {
-      const there = await query('migrate', `select 1 from ${version} where v = $1`, [number]);
-      if (there.length > 0) return;
+    await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
+      const rows = await query('migrate', `select 1 from ${version} where v = $1`, [number]);
+      if (rows.length > 0) return;
       for (const statement of statements) await query(`migration ${number}`, statement);
       await query('migrate', `insert into ${version} (v, at) values ($1, clock_timestamp())`, [number]);
     });
   }
   if (always.length > 0) {
-    await tried(connections, clock, schema, async ({ query }) => {
+    await runLockedWithRetry(connections, clock, schema, async ({ query }) => {
       for (const statement of always) await query('migrate', statement);
     });
   }
@@ -142,42 +142,46 @@ export async function migrateStore(
     clock: aClock,
   });
   const { schema = tables.defaultSchema, grants = [], clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, storePlan(tables, schema, grants));
+  await runMigrationPlan(
+    connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS),
+    clock,
+    storePlan(tables, schema, grants),
+  );
 }
 
 /** Runs `work` in one transaction under the schema's migration lock, and retries on contention. */
-async function tried(
+async function runLockedWithRetry(
   { begin }: Pick<Connections, 'begin'>,
   clock: Clock,
   schema: string,
   work: (transaction: Transaction) => Promise<void>,
 ): Promise<void> {
-  for (let left = TRIES; ; left -= 1) {
+  for (let retriesLeft = MAX_RETRIES; ; retriesLeft -= 1) {
     try {
       // READ COMMITTED matters: an older snapshot would hide what the lock's last holder has migrated.
-      const begun = await begin({
+      const migrationTransaction = await begin({
         timeoutMs: MIGRATION_TIMEOUT_MS,
-        idleTimeoutMs: IDLE_MS,
-        lockTimeoutMs: LOCK_MS,
+        idleTimeoutMs: IDLE_TIMEOUT_MS,
+        lockTimeoutMs: LOCK_TIMEOUT_MS,
       });
-      return await commitAfter(begun, async ({ query }) => {
+      return await commitAfter(migrationTransaction, async ({ query }) => {
         await query('migrate', `select pg_advisory_xact_lock(hashtextextended($1, 0))`, [
           migrationLock(schema),
         ]);
-        await work(begun);
+        await work(migrationTransaction);
       });
     } catch (error) {
       const isBusy = error instanceof TransientError && error.code === 'TRANSACTION_CONTENTION';
-      if (!isBusy || left === 0) throw error;
+      if (!isBusy || retriesLeft === 0) throw error;
     }
-    await sleep(clock, PAUSE_MS);
+    await sleep(clock, RETRY_DELAY_MS);
   }
 }
 
 /** Throws ConfigError unless the version is between `oldest` and the one after `current`. */
-export function checkVersion(what: string, found: number, oldest: number, current = oldest): void {
-  if (found >= oldest && found <= current + 1) return;
-  const advice = found < oldest ? 'Run the migration.' : 'Upgrade this program.';
-  const text = `The tables of ${what} have version ${found}, but this program needs ${oldest} to ${current + 1}. ${advice}`;
+export function checkVersion(subject: string, foundVersion: number, oldest: number, current = oldest): void {
+  if (foundVersion >= oldest && foundVersion <= current + 1) return;
+  const advice = foundVersion < oldest ? 'Run the migration.' : 'Upgrade this program.';
+  const text = `The tables of ${subject} have version ${foundVersion}, but this program needs ${oldest} to ${current + 1}. ${advice}`;
   throw new ConfigError('STORE_NOT_MIGRATED', text);
 }

@@ -1,5 +1,5 @@
 /** The one rule for database identifiers (schemas and roles), which SQL does not accept as parameters. */
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 
 /**
  * Covers Cloud SQL's IAM users, such as `123-compute@developer` and `worker@shop.iam`. Quotes, backslashes and `$` are
@@ -16,12 +16,12 @@ export const isIdentifier = (name: unknown): boolean =>
 
 /** Throws ConfigError if `name` is not a valid schema or role name. */
 export function checkIdentifier(path: string, name: unknown): void {
-  if (!isIdentifier(name)) throw refused(path, name, IDENTIFIER_RULE);
+  if (!isIdentifier(name)) throw optionError(path, name, IDENTIFIER_RULE);
 }
 
 /** Throws ConfigError unless `names` is an array of valid role names. */
 export function checkAccounts(path: string, names: unknown): void {
-  if (!Array.isArray(names)) throw refused(path, names, 'an array of account names');
+  if (!Array.isArray(names)) throw optionError(path, names, 'an array of account names');
   for (const name of names) checkIdentifier(path, name);
 }
 

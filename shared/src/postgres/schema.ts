@@ -41,16 +41,16 @@ export function openSchema(
     return { version, encoding: String(row['encoding']), readAtMs: clock.monotonic() };
   };
   const ready = loadOnce(read);
-  const checked =
+  const withVersionCheck =
     (statement: Statement): Statement =>
-    async (what, sql, values) => {
+    async (operation, sql, values) => {
       await ready();
-      return statement(what, sql, values);
+      return statement(operation, sql, values);
     };
 
   return {
-    query: checked(connections.query),
-    kept: checked(connections.kept),
+    query: withVersionCheck(connections.query),
+    kept: withVersionCheck(connections.kept),
     keepUntil: connections.keepUntil,
     async begin(limits) {
       await ready();

@@ -4,7 +4,7 @@
  */
 import { isOrmTransaction, type OrmTransaction } from './caller-transaction.ts';
 import { jsonOf, type PostgresRow, type Statement } from './connection.ts';
-import { translate } from './errors.ts';
+import { translateError } from './errors.ts';
 import { checkParameters } from './text.ts';
 import type { PostgresTransaction } from './transaction.ts';
 
@@ -15,29 +15,29 @@ const withLowerCaseNames = (row: PostgresRow): PostgresRow =>
 /** Runs one statement and converts its errors to the library's errors. */
 export async function statementIn(
   tx: PostgresTransaction,
-  what: string,
+  operation: string,
   text: string,
   values: readonly unknown[] = [],
 ): Promise<readonly PostgresRow[]> {
-  checkParameters(what, values);
+  checkParameters(operation, values);
   try {
     const { rows } = await tx.query(text, [...values]);
     return isOrmTransaction(tx) ? rows.map(withLowerCaseNames) : rows;
   } catch (error) {
-    throw translate(what, error);
+    throw translateError(operation, error);
   }
 }
 
 export const transactionIdOf = (tx: OrmTransaction): Promise<string> =>
-  tx.transactionId.catch((error: unknown) => Promise.reject(translate('the transaction', error)));
+  tx.transactionId.catch((error: unknown) => Promise.reject(translateError('the transaction', error)));
 
 /** Lets code that expects a transaction run its statements under the library's call timeout. */
-export const asQueries = (query: Statement, what: string): PostgresTransaction => ({
-  query: async (text, values) => ({ rows: [...(await query(what, text, values))] }),
+export const asQueries = (query: Statement, operation: string): PostgresTransaction => ({
+  query: async (text, values) => ({ rows: [...(await query(operation, text, values))] }),
 });
 
 /** Sends a write without waiting for it. If it fails, the transaction's next statement and its commit fail too. */
-export function sendIn(tx: PostgresTransaction, text: string, values: readonly unknown[]): void {
+export function sendInTransaction(tx: PostgresTransaction, text: string, values: readonly unknown[]): void {
   checkParameters('a write', values);
   tx.query(text, [...values]).catch(() => {});
 }
@@ -55,16 +55,16 @@ export type LockedRead = Readonly<{
  * Reads a row and locks it until the transaction ends. A missing row cannot be locked, so an advisory lock on its ID
  * keeps other callers of this function from creating it.
  */
-export async function lockedIn<Value>(
+export async function readForUpdate<Value>(
   tx: PostgresTransaction,
   { what, text, id, scope }: LockedRead,
 ): Promise<Value | undefined> {
-  const look = async (): Promise<Value | undefined> => {
+  const readRow = async (): Promise<Value | undefined> => {
     const [row] = await statementIn(tx, what, `${text} for update`, [id]);
     return row === undefined ? undefined : jsonOf<Value>(row, 'answer');
   };
-  const found = await look();
+  const found = await readRow();
   if (found !== undefined) return found;
   await statementIn(tx, what, 'select pg_advisory_xact_lock(hashtextextended($1, 2))', [`${scope} ${id}`]);
-  return look();
+  return readRow();
 }

@@ -19,12 +19,12 @@ export function storableText(text: string, encoding: string, maxLength = Infinit
 }
 
 /** Rejects lone surrogates, which the client would silently send as U+FFFD. The server itself rejects other bad text. */
-export function checkParameters(what: string, values: readonly unknown[]): void {
+export function checkParameters(operation: string, values: readonly unknown[]): void {
   for (const value of values) {
-    if (Array.isArray(value)) checkParameters(what, value);
+    if (Array.isArray(value)) checkParameters(operation, value);
     else if (typeof value === 'string' && !value.isWellFormed()) {
       const problem = 'a string contains a lone surrogate (half of a character), which cannot be stored';
-      throw new PermanentError('STORE_REFUSED', `Postgres: ${what}: ${problem}`);
+      throw new PermanentError('STORE_REFUSED', `Postgres: ${operation}: ${problem}`);
     }
   }
 }

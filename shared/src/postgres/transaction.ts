@@ -4,14 +4,14 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { callable, checkOptions, durationFrom } from '../core/options.ts';
 import { commitAfter } from './begin.ts';
 import { connectionsOf, type PostgresPool, type PostgresQueries } from './connection.ts';
-import { lendTransaction } from './lent-transaction.ts';
+import { createHandlerTransaction } from './lent-transaction.ts';
 import { checkPool } from './pool.ts';
 
 /** An open Postgres transaction. Each transaction needs its own object with the client's `query` method. */
 export type PostgresTransaction = PostgresQueries;
 
 /** The timeout for connecting, BEGIN, COMMIT and ROLLBACK. */
-const LIMIT_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
 
 /**
  * Runs `work` in a READ COMMITTED transaction on one connection of the pool. If `work` throws, the transaction is rolled
@@ -39,20 +39,20 @@ export async function inTransaction<Result>(
   callable('work', work);
   checkOptions<typeof options>(options, { timeout: durationFrom('1ms') });
   const timeoutMs = toMilliseconds(options.timeout ?? '10m', 'timeout');
-  const begun = await connectionsOf(pool, systemClock(), LIMIT_MS).begin({ timeoutMs });
-  return commitAfter(begun, async ({ query, own, shortenIdleSql }) => {
-    const lent = lendTransaction(own);
+  const transaction = await connectionsOf(pool, systemClock(), CALL_TIMEOUT_MS).begin({ timeoutMs });
+  return commitAfter(transaction, async ({ query, own, shortenIdleSql }) => {
+    const handlerTransaction = createHandlerTransaction(own);
     let result: Result;
     try {
-      result = await work(lent.tx);
+      result = await work(handlerTransaction.tx);
     } catch (error) {
-      lent.close();
+      handlerTransaction.close();
       // Wait for statements that are still running. A rollback would destroy their connection and reject them.
       await query('rollback', 'select 1').catch(() => {});
       throw error;
     }
-    lent.close();
-    lent.assertNoneRefused();
+    handlerTransaction.close();
+    handlerTransaction.assertNoneRejected();
     // This also fails in an aborted transaction, where COMMIT would roll back without an error.
     await query('commit', `select ${shortenIdleSql}`);
     return result;

@@ -1,5 +1,5 @@
 /** Adds as many of the toolkit's attributes as fit on a message. The publisher's own attributes are never dropped. */
-import { type Attributes, hasRoom, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
+import { type Attributes, fitsLimits, LIMITS, type Message, type OutgoingMessage } from '../core/message.ts';
 
 export type Annotated = Readonly<{
   message: OutgoingMessage;
@@ -17,12 +17,12 @@ export function annotate(
   annotations: readonly Attributes[],
   maxBytes: number = LIMITS.messageBytes,
 ): Annotated {
-  const ours = annotations.filter((one) => Object.keys(one).length > 0);
-  for (let count = ours.length; ; count -= 1) {
-    const attributes = Object.assign({ ...message.attributes }, ...ours.slice(0, count)) as Attributes;
+  const groups = annotations.filter((group) => Object.keys(group).length > 0);
+  for (let count = groups.length; ; count -= 1) {
+    const attributes = Object.assign({ ...message.attributes }, ...groups.slice(0, count)) as Attributes;
     const annotated = { ...message, attributes };
-    if (count === 0 || hasRoom(annotated, maxBytes)) {
-      return { message: annotated, dropped: ours.slice(count).flatMap((one) => Object.keys(one)) };
+    if (count === 0 || fitsLimits(annotated, maxBytes)) {
+      return { message: annotated, dropped: groups.slice(count).flatMap((group) => Object.keys(group)) };
     }
   }
 }

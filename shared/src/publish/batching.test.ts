@@ -4,7 +4,7 @@ import { PermanentError, TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { virtualClock } from '../testing/index.ts';
 import { batching, type BatchingOptions } from './batching.ts';
-import { REFUSED } from './send-all.ts';
+import { PUBLISH_REFUSED } from './send-all.ts';
 
 type Request = Readonly<{
   texts: readonly string[];
@@ -18,7 +18,7 @@ const out = (text: string, orderingKey?: string, topic = 't'): OutgoingMessage =
   ...(orderingKey !== undefined && { orderingKey }),
 });
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const refused = new PermanentError(REFUSED, 'refused');
+const refused = new PermanentError(PUBLISH_REFUSED, 'refused');
 
 /** Creates a batcher with a fake server. The test resolves or rejects each request. */
 function setUp(parts: Partial<BatchingOptions> = {}) {

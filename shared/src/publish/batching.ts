@@ -9,7 +9,7 @@
 import type { Cancel, Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { messageBytes, type OutgoingMessage } from '../core/message.ts';
-import { behind, type Entry, type Send, sendAll } from './send-all.ts';
+import { earlierPublishFailedError, type Entry, type Send, sendAll } from './send-all.ts';
 
 export type BatchingOptions = Readonly<{
   clock: Clock;
@@ -38,27 +38,27 @@ type Lane = {
 export function batching(send: Send, options: BatchingOptions): Batching {
   const { clock, timeoutMs, delayMs, maxMessages, maxBytes } = options;
   const lanes = new Map<string, Lane>();
-  const unanswered = new Set<Promise<unknown>>();
+  const unsettled = new Set<Promise<unknown>>();
 
   const accept = (
     message: OutgoingMessage,
-    late: (entry: Entry) => void,
+    onTimeout: (entry: Entry) => void,
   ): { entry: Entry; answer: Promise<string> } => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    let answered = false;
-    const answer = (how: () => void): void => {
-      answered = true;
+    let isSettled = false;
+    const answer = (settle: () => void): void => {
+      isSettled = true;
       cancel();
-      how();
+      settle();
     };
     const cancel = clock.after(timeoutMs, () => {
-      answer(() => reject(timedOut(timeoutMs)));
-      late(entry);
+      answer(() => reject(publishTimeoutError(timeoutMs)));
+      onTimeout(entry);
     });
     const entry: Entry = {
       message,
       bytes: messageBytes(message),
-      isAnswered: () => answered,
+      isAnswered: () => isSettled,
       resolve: (id) => answer(() => resolve(id)),
       reject: (error) => answer(() => reject(error)),
     };
@@ -68,7 +68,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
   const isFull = (lane: Lane): boolean => lane.waiting.length >= maxMessages || lane.bytes >= maxBytes;
 
   /** Takes as many messages as fit in one request. A single message may exceed the limit. */
-  const take = (lane: Lane): Entry[] => {
+  const takeBatch = (lane: Lane): Entry[] => {
     const taken: Entry[] = [];
     let bytes = 0;
     for (const entry of lane.waiting) {
@@ -85,7 +85,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     lane.isSending = true;
     while (lane.waiting.length > 0) {
       lane.isAnswered = false;
-      await sendAll(send, take(lane), (failure) => {
+      await sendAll(send, takeBatch(lane), (failure) => {
         if (!lane.isAnswered) rejectFrom(lane, 0, failure);
       });
     }
@@ -95,7 +95,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
   const rejectFrom = (lane: Lane, index: number, failure: unknown): void => {
     for (const entry of lane.waiting.splice(index)) {
       lane.bytes -= entry.bytes;
-      entry.reject(behind(failure));
+      entry.reject(earlierPublishFailedError(failure));
     }
   };
 
@@ -104,7 +104,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
     if (!lane.isSending) return;
     const index = lane.waiting.indexOf(entry);
     lane.isAnswered ||= index < 0;
-    rejectFrom(lane, index + 1, timedOut(timeoutMs));
+    rejectFrom(lane, index + 1, publishTimeoutError(timeoutMs));
   };
 
   const flush = (name: string, lane: Lane): void => {
@@ -114,7 +114,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
       void drain(name, lane);
     } else {
       lanes.delete(name);
-      while (lane.waiting.length > 0) void sendAll(send, take(lane), () => {});
+      while (lane.waiting.length > 0) void sendAll(send, takeBatch(lane), () => {});
     }
   };
 
@@ -124,9 +124,9 @@ export function batching(send: Send, options: BatchingOptions): Batching {
       const name = JSON.stringify(orderingKey === undefined ? [topic] : [topic, orderingKey]);
       const lane = lanes.get(name) ?? emptyLane();
       lanes.set(name, lane);
-      const { entry, answer } = accept(message, (late) => afterTimeout(lane, late));
-      const tracked = answer.catch(() => {}).finally(() => unanswered.delete(tracked));
-      unanswered.add(tracked);
+      const { entry, answer } = accept(message, (timedOutEntry) => afterTimeout(lane, timedOutEntry));
+      const tracked = answer.catch(() => {}).finally(() => unsettled.delete(tracked));
+      unsettled.add(tracked);
       lane.waiting.push(entry);
       lane.bytes += entry.bytes;
       if (lane.isSending) return answer;
@@ -135,7 +135,7 @@ export function batching(send: Send, options: BatchingOptions): Batching {
       return answer;
     },
     async idle() {
-      while (unanswered.size > 0) await Promise.all(unanswered);
+      while (unsettled.size > 0) await Promise.all(unsettled);
     },
   };
 }
@@ -148,5 +148,5 @@ const emptyLane = (): Lane => ({
   isAnswered: false,
 });
 
-export const timedOut = (timeoutMs: number): TransientError =>
+export const publishTimeoutError = (timeoutMs: number): TransientError =>
   new TransientError('PUBLISH_TIMEOUT', `The publish was not confirmed within ${timeoutMs} ms.`);

@@ -9,8 +9,8 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
 import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
-import { checkOptions, port, text, whole } from '../core/options.ts';
-import { shownValue } from '../core/shown-value.ts';
+import { checkOptions, port, text, integer } from '../core/options.ts';
+import { formatValue } from '../core/shown-value.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{
@@ -52,7 +52,7 @@ export type ComposeOptions = Readonly<{
 }>;
 
 /** The attributes that `forward` and `deadLettering` may add. */
-const ADDED = [
+const RESERVED_ATTRIBUTES = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.originPublishTime,
   ATTRIBUTE.deliveredAfter,
@@ -61,10 +61,10 @@ const ADDED = [
   ATTRIBUTE.deadLetterError,
 ];
 /** The size of those attributes with a full-length error text and a 500-byte source, rounded up. */
-const ADDED_BYTES = 2_048;
+const RESERVED_BYTES = 2_048;
 
 /** The valid fields. Any other name is rejected, because a misspelled field would be ignored silently. */
-const PARTS: ReadonlySet<string> = new Set<keyof MessageParts>([
+const FIELD_NAMES: ReadonlySet<string> = new Set<keyof MessageParts>([
   'data',
   'attributes',
   'orderingKey',
@@ -89,7 +89,7 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
   text('topic', topic);
   checkOptions<ComposeOptions>(options, {
     clock: port(['now'], 'a clock, for example systemClock()'),
-    maxBytes: whole(ADDED_BYTES + 1),
+    maxBytes: integer(RESERVED_BYTES + 1),
   });
   const { clock = systemClock(), maxBytes = LIMITS.messageBytes } = options;
   checkParts(parts);
@@ -102,30 +102,38 @@ export function outgoing(topic: string, parts: MessageParts, options: ComposeOpt
   };
   checkOutgoing(message, maxBytes);
   parseDeliveryOptions({ ...message, publishTime: new Date(clock.now()) });
-  checkRoom(message, maxBytes);
+  checkReservedSpace(message, maxBytes);
   return message;
 }
 
 function checkParts(parts: unknown): void {
   if (typeof parts !== 'object' || parts === null || Array.isArray(parts)) {
     const type = parts === null ? 'null' : typeof parts;
-    throw refuse('The message', `of type ${type}`, `an object with ${[...PARTS].join(', ')}`);
+    throw invalidFieldError(
+      'The message',
+      `of type ${type}`,
+      `an object with ${[...FIELD_NAMES].join(', ')}`,
+    );
   }
-  const unknown = Object.keys(parts).find((name) => !PARTS.has(name));
+  const unknown = Object.keys(parts).find((name) => !FIELD_NAMES.has(name));
   if (unknown !== undefined)
-    throw refuse(JSON.stringify(unknown), 'not a message field', `one of ${[...PARTS].join(', ')}`);
+    throw invalidFieldError(
+      JSON.stringify(unknown),
+      'not a message field',
+      `one of ${[...FIELD_NAMES].join(', ')}`,
+    );
 }
 
 function bytesOf(data: unknown): Uint8Array {
   if (data === undefined) return new Uint8Array();
   if (typeof data === 'string') {
     if (!data.isWellFormed())
-      throw refuse('data', 'a string with half a surrogate pair', 'well-formed Unicode');
+      throw invalidFieldError('data', 'a string with half a surrogate pair', 'well-formed Unicode');
     return Buffer.from(data, 'utf8');
   }
   if (data instanceof Uint8Array) return data;
   const type = data === null ? 'null' : typeof data;
-  throw refuse(
+  throw invalidFieldError(
     'data',
     `of type ${type}`,
     'a string, a Buffer or a Uint8Array. Use JSON.stringify for an object',
@@ -135,7 +143,7 @@ function bytesOf(data: unknown): Uint8Array {
 function deliveryOptions(parts: MessageParts): Attributes {
   const texts: Readonly<Record<string, string | undefined>> = {
     [ATTRIBUTE.dedupId]: parts.dedupId,
-    [ATTRIBUTE.delay]: parts.delay === undefined ? undefined : seconds(parts.delay),
+    [ATTRIBUTE.delay]: parts.delay === undefined ? undefined : toDelayAttribute(parts.delay),
     [ATTRIBUTE.deliverAt]: parts.deliverAt === undefined ? undefined : dueTimeText(parts.deliverAt),
     [ATTRIBUTE.scheduleKey]: parts.scheduleKey,
     [ATTRIBUTE.cancel]: parts.cancel === undefined ? undefined : String(parts.cancel),
@@ -143,15 +151,17 @@ function deliveryOptions(parts: MessageParts): Attributes {
     [ATTRIBUTE.sequenceKey]: parts.sequenceKey,
     [ATTRIBUTE.sequenceEpoch]: parts.sequenceEpoch,
   };
-  const given = Object.entries(texts).filter((entry): entry is [string, string] => entry[1] !== undefined);
-  return Object.fromEntries(given);
+  const definedEntries = Object.entries(texts).filter(
+    (entry): entry is [string, string] => entry[1] !== undefined,
+  );
+  return Object.fromEntries(definedEntries);
 }
 
 /** Rejects a value that is set both as an option and as an attribute. */
 function merge(attributes: Attributes, added: Attributes): Attributes {
   // A Map would look empty to spread syntax and to Object.entries.
   if (typeof attributes !== 'object' || Symbol.iterator in attributes) {
-    throw refuse(
+    throw invalidFieldError(
       'attributes',
       `of type ${typeof attributes}`,
       'a plain object with string values, not an array or a Map',
@@ -159,33 +169,33 @@ function merge(attributes: Attributes, added: Attributes): Attributes {
   }
   for (const name of Object.keys(added)) {
     if (Object.hasOwn(attributes, name)) {
-      throw refuse(name, 'given twice, as an option and in attributes', 'one of the two');
+      throw invalidFieldError(name, 'given twice, as an option and in attributes', 'one of the two');
     }
   }
   return { ...attributes, ...added };
 }
 
 /** Rounded up, so that it is never early. */
-function seconds(delay: Duration | number): string {
+function toDelayAttribute(delay: Duration | number): string {
   const exact = typeof delay === 'number' ? delay : toSeconds(delay);
-  const whole = Math.ceil(exact);
-  if (!Number.isSafeInteger(whole) || exact < 0) {
-    throw refuse(
+  const rounded = Math.ceil(exact);
+  if (!Number.isSafeInteger(rounded) || exact < 0) {
+    throw invalidFieldError(
       ATTRIBUTE.delay,
       String(delay),
       'a non-negative number of seconds, or a duration such as "15m"',
     );
   }
-  return String(whole + 0);
+  return String(rounded + 0);
 }
 
 function toSeconds(delay: Duration): number {
   try {
     return toMilliseconds(delay, ATTRIBUTE.delay) / 1_000;
   } catch (cause) {
-    throw refuse(
+    throw invalidFieldError(
       ATTRIBUTE.delay,
-      typeof delay === 'bigint' ? `${String(delay)}n` : shownValue(delay),
+      typeof delay === 'bigint' ? `${String(delay)}n` : formatValue(delay),
       'a non-negative number of seconds, or a duration such as "15m"',
       cause,
     );
@@ -194,24 +204,25 @@ function toSeconds(delay: Duration): number {
 
 function dueTimeText(deliverAt: Date | string): string {
   if (!(deliverAt instanceof Date)) return deliverAt;
-  if (Number.isNaN(deliverAt.getTime())) throw refuse(ATTRIBUTE.deliverAt, 'an invalid Date', 'a valid Date');
+  if (Number.isNaN(deliverAt.getTime()))
+    throw invalidFieldError(ATTRIBUTE.deliverAt, 'an invalid Date', 'a valid Date');
   return deliverAt.toISOString();
 }
 
-function checkRoom(message: OutgoingMessage, maxBytes: number): void {
-  const missing = ADDED.filter((name) => !Object.hasOwn(message.attributes, name));
-  const most = LIMITS.attributes - missing.length;
+function checkReservedSpace(message: OutgoingMessage, maxBytes: number): void {
+  const missing = RESERVED_ATTRIBUTES.filter((name) => !Object.hasOwn(message.attributes, name));
+  const maxAttributes = LIMITS.attributes - missing.length;
   const count = Object.keys(message.attributes).length;
-  if (count > most) {
-    throw refuse(
+  if (count > maxAttributes) {
+    throw invalidFieldError(
       'The number of attributes',
       `${count}`,
-      `at most ${most}, so that the toolkit can add its own`,
+      `at most ${maxAttributes}, so that the toolkit can add its own`,
     );
   }
   // Checks the size again with the reserved bytes subtracted.
-  checkOutgoing(message, maxBytes - ADDED_BYTES);
+  checkOutgoing(message, maxBytes - RESERVED_BYTES);
 }
 
-const refuse = (name: string, value: string, accepted: string, cause?: unknown): PermanentError =>
-  new PermanentError('INVALID_MESSAGE', `${name} is ${value}. Expected: ${accepted}.`, { cause });
+const invalidFieldError = (name: string, value: string, expected: string, cause?: unknown): PermanentError =>
+  new PermanentError('INVALID_MESSAGE', `${name} is ${value}. Expected: ${expected}.`, { cause });

@@ -4,7 +4,7 @@
  *
  * If the message is too full, the toolkit's attributes are dropped in a fixed order, with a warning.
  */
-import { ATTRIBUTE, parseDeliveryOptions, refuseSchedule, without } from '../core/attributes.ts';
+import { ATTRIBUTE, parseDeliveryOptions, rejectSchedule, without } from '../core/attributes.ts';
 import type { Handler } from '../core/handler.ts';
 import {
   type Attributes,
@@ -16,7 +16,7 @@ import {
 import { ack } from '../core/outcome.ts';
 import { annotate, annotateIfRoom, outgoing } from './annotate.ts';
 import { dedupIdOf, identityOf, publishable } from './identity.ts';
-import { checkOptions, text, whole } from '../core/options.ts';
+import { checkOptions, text, integer } from '../core/options.ts';
 import { originOf } from './origin.ts';
 import { firstIdAttribute } from './position.ts';
 import { schemaAttributes } from './schema.ts';
@@ -39,26 +39,34 @@ export type ForwardOptions = Readonly<{
  */
 export function forward(topic: string, options: ForwardOptions = {}): Handler {
   text('topic', topic);
-  checkOptions<ForwardOptions>(options, { maxBytes: whole(1) });
+  checkOptions<ForwardOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   return async (message, context) => {
     const deliveryOptions = parseDeliveryOptions(message);
-    refuseSchedule(deliveryOptions);
+    rejectSchedule(deliveryOptions);
     const { sequence } = deliveryOptions;
     const { attributes } = message;
     // The next subscriber must start its own retry count, and Desk's requests are not meant for it.
-    const theirs = without(publishable(attributes), [ATTRIBUTE.retryAttempt, ATTRIBUTE.resentAs, ...CARRIED]);
+    const publisherAttributes = without(publishable(attributes), [
+      ATTRIBUTE.retryAttempt,
+      ATTRIBUTE.resentAs,
+      ...EARLIER_STAGE_ATTRIBUTES,
+    ]);
     // Most important first.
-    const ours = [
+    const toolkitAttributes = [
       identityOf(message, context),
       schemaAttributes(attributes),
       sequence !== undefined && context.fencingToken !== undefined
         ? { [ATTRIBUTE.fencingToken]: context.fencingToken }
-        : only(attributes, ATTRIBUTE.fencingToken),
-      only(attributes, ATTRIBUTE.deliveredAfter),
+        : pickAttribute(attributes, ATTRIBUTE.fencingToken),
+      pickAttribute(attributes, ATTRIBUTE.deliveredAfter),
       originOf(attributes, message),
     ];
-    const { message: roomy, dropped } = annotate(outgoing(topic, message, theirs), ours, maxBytes);
+    const { message: roomy, dropped } = annotate(
+      outgoing(topic, message, publisherAttributes),
+      toolkitAttributes,
+      maxBytes,
+    );
     if (dropped.length > 0) {
       context.log.warn("The forwarded message has no room for some of the toolkit's attributes.", {
         messageId: message.id,
@@ -67,19 +75,23 @@ export function forward(topic: string, options: ForwardOptions = {}): Handler {
     }
     // Versions of one key must share an ordering key, whichever keys their publishers chose.
     const orderingKey = context.latestKey ?? roomy.orderingKey ?? sequence?.key;
-    const fitted = orderingKey === undefined ? roomy : ordered(roomy, orderingKey, maxBytes);
-    checkOutgoing(fitted, maxBytes);
+    const forwarded = orderingKey === undefined ? roomy : withOrderingKey(roomy, orderingKey, maxBytes);
+    checkOutgoing(forwarded, maxBytes);
     // The sequence number of an ordered message already breaks ties.
-    if (ATTRIBUTE.fencingToken in fitted.attributes) return ack('handled', [fitted]);
+    if (ATTRIBUTE.fencingToken in forwarded.attributes) return ack('handled', [forwarded]);
     const firstId = firstIdAttribute(message, dedupIdOf(message, context));
-    return ack('handled', [annotateIfRoom(fitted, [firstId], maxBytes)]);
+    return ack('handled', [annotateIfRoom(forwarded, [firstId], maxBytes)]);
   };
 }
 
 /** What an earlier stage of the toolkit may have written. */
-const CARRIED = [ATTRIBUTE.fencingToken, ATTRIBUTE.deliveredAfter, ATTRIBUTE.originPublishTime];
+const EARLIER_STAGE_ATTRIBUTES = [
+  ATTRIBUTE.fencingToken,
+  ATTRIBUTE.deliveredAfter,
+  ATTRIBUTE.originPublishTime,
+];
 
-const only = (attributes: Attributes, name: string): Attributes => {
+const pickAttribute = (attributes: Attributes, name: string): Attributes => {
   const value = attributes[name];
   return value === undefined ? {} : { [name]: value };
 };
@@ -88,7 +100,7 @@ const only = (attributes: Attributes, name: string): Attributes => {
  * Sets the ordering key, so that a subscription with message ordering keeps the order. The key is omitted if it does
  * not fit.
  */
-function ordered(message: OutgoingMessage, key: string, maxBytes: number): OutgoingMessage {
+function withOrderingKey(message: OutgoingMessage, key: string, maxBytes: number): OutgoingMessage {
   const keyed = { ...message, orderingKey: key };
   return messageBytes(keyed) <= maxBytes ? keyed : message;
 }

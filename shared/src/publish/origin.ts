@@ -8,7 +8,7 @@ import { parseTimestamp } from '../core/timestamp.ts';
 
 /** Returns `originPublishTime` in milliseconds since the epoch. The epoch itself counts as unset. */
 export function originMsOf(attributes: Attributes): number | undefined {
-  const text = attributes[NAME];
+  const text = attributes[ORIGIN_ATTRIBUTE];
   const time = text === undefined ? undefined : parseTimestamp(text);
   return time !== undefined && time > 0 ? time : undefined;
 }
@@ -25,9 +25,11 @@ export function originOf(
   attributes: Attributes,
   message: Pick<Message, 'publishTime' | 'assumedPublishTime'>,
 ): Attributes {
-  const earlier = originMsOf(attributes) === undefined ? undefined : attributes[NAME];
-  if (earlier !== undefined) return { [NAME]: earlier };
-  return message.assumedPublishTime === undefined ? { [NAME]: message.publishTime.toISOString() } : {};
+  const earlier = originMsOf(attributes) === undefined ? undefined : attributes[ORIGIN_ATTRIBUTE];
+  if (earlier !== undefined) return { [ORIGIN_ATTRIBUTE]: earlier };
+  return message.assumedPublishTime === undefined
+    ? { [ORIGIN_ATTRIBUTE]: message.publishTime.toISOString() }
+    : {};
 }
 
 /**
@@ -37,10 +39,10 @@ export function originOf(
 export function dueMsOf(message: Message): number | undefined {
   const { attributes, assumedPublishTime } = message;
   const isAssumed = assumedPublishTime !== undefined && attributes[ATTRIBUTE.delay] !== undefined;
-  const askedMs = isAssumed ? undefined : parseDeliveryOptions(message).deliverAtMs;
+  const requestedMs = isAssumed ? undefined : parseDeliveryOptions(message).deliverAtMs;
   const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '');
-  const dueMs = Math.max(askedMs ?? 0, appliedMs ?? 0);
+  const dueMs = Math.max(requestedMs ?? 0, appliedMs ?? 0);
   return dueMs > 0 ? dueMs : undefined;
 }
 
-const NAME = ATTRIBUTE.originPublishTime;
+const ORIGIN_ATTRIBUTE = ATTRIBUTE.originPublishTime;

@@ -34,9 +34,9 @@ export function positionOf(message: Message): Position {
 
 /** Returns the first message ID if another consumer has forwarded the message. */
 export function forwardedIdOf(message: Message, source: string): string | undefined {
-  const isOwn = message.attributes[ATTRIBUTE.dedupId]?.startsWith(`${source}/`);
+  const isFromThisSource = message.attributes[ATTRIBUTE.dedupId]?.startsWith(`${source}/`);
   const id = firstIdOf(message);
-  return isOwn || id === message.id ? undefined : id;
+  return isFromThisSource || id === message.id ? undefined : id;
 }
 
 /**

@@ -11,7 +11,7 @@ import { ack, outcomeOf } from '../core/outcome.ts';
 import { observePublish } from '../telemetry/stages.ts';
 import { annotate } from './annotate.ts';
 import type { Publisher } from './publisher.ts';
-import { checkOptions, publisher as aPublisher, whole } from '../core/options.ts';
+import { checkOptions, publisher as aPublisher, integer } from '../core/options.ts';
 
 export type PublishingOptions = Readonly<{
   /** The size limit for a message's data and attributes, in bytes (default 10,000,000, at least 1). */
@@ -30,7 +30,7 @@ export type PublishingOptions = Readonly<{
  */
 export function publishing(publisher: Publisher, options: PublishingOptions = {}): Middleware {
   aPublisher('publisher', publisher);
-  checkOptions<PublishingOptions>(options, { maxBytes: whole(1) });
+  checkOptions<PublishingOptions>(options, { maxBytes: integer(1) });
   const { maxBytes = LIMITS.messageBytes } = options;
   return (next) => async (message, context) => {
     const outcome = await next(message, context);
@@ -38,8 +38,8 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
     try {
       for (const [position, outgoing] of outcome.publish.entries()) {
         // If the lease is lost, another delivery may be processing the same message.
-        if (context.signal.aborted) throw aborted(context.signal.reason);
-        const named = identified(outgoing, position, message, context, maxBytes);
+        if (context.signal.aborted) throw abortedError(context.signal.reason);
+        const named = withGeneratedDedupId(outgoing, position, message, context, maxBytes);
         await observePublish(named, message, maxBytes, (traced) => publisher.publish(traced));
       }
     } catch (error) {
@@ -50,7 +50,7 @@ export function publishing(publisher: Publisher, options: PublishingOptions = {}
 }
 
 /** Derives the `dedupId` from the message's position, so that a rerun of the handler produces the same IDs. */
-function identified(
+function withGeneratedDedupId(
   outgoing: OutgoingMessage,
   position: number,
   message: Message,
@@ -59,8 +59,9 @@ function identified(
 ): OutgoingMessage {
   checkTypes(outgoing);
   if (outgoing.attributes[ATTRIBUTE.dedupId] !== undefined) return outgoing;
-  const own = message.attributes[ATTRIBUTE.dedupId];
-  const input = own === undefined ? ['message ID', context.source, message.id] : ['dedupId', own];
+  const incomingDedupId = message.attributes[ATTRIBUTE.dedupId];
+  const input =
+    incomingDedupId === undefined ? ['message ID', context.source, message.id] : ['dedupId', incomingDedupId];
   const dedupId = hashOf(context.consumer, ...input, String(position));
   const { message: named, dropped } = annotate(outgoing, [{ [ATTRIBUTE.dedupId]: dedupId }], maxBytes);
   if (dropped.length > 0)
@@ -68,7 +69,7 @@ function identified(
   return named;
 }
 
-const aborted = (cause: unknown): unknown =>
+const abortedError = (cause: unknown): unknown =>
   cause instanceof TransientError
     ? cause
     : new TransientError('DELIVERY_ABORTED', 'The delivery was aborted before all messages were published.', {

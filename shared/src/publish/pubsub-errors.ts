@@ -5,10 +5,10 @@
  * operator can fix it.
  */
 import { PermanentError, textOf, TransientError } from '../core/errors.ts';
-import { verdictOf } from '../core/faults.ts';
+import { classifyServiceError } from '../core/faults.ts';
 
 /** The retry delay for a failure that an operator must fix. */
-const DEPLOYMENT_PAUSE_MS = 10_000;
+const DEPLOYMENT_RETRY_DELAY_MS = 10_000;
 
 /** Statuses that are not in the table, and errors without one (no credentials, no network), are transient. */
 export function publishError(
@@ -17,9 +17,9 @@ export function publishError(
   reason = textOf(error),
 ): PermanentError | TransientError {
   if (error instanceof PermanentError || error instanceof TransientError) return error;
-  const { fault, code } = verdictOf('pubsub', error);
+  const { fault, code } = classifyServiceError('pubsub', error);
   const text = `Could not publish to ${topic}: ${reason}`;
   if (fault === 'message') return new PermanentError(code, text, { cause: error });
-  const pause = fault === 'deployment' ? { retryAfterMs: DEPLOYMENT_PAUSE_MS } : {};
-  return new TransientError(code, text, { cause: error, ...pause });
+  const retryDelay = fault === 'deployment' ? { retryAfterMs: DEPLOYMENT_RETRY_DELAY_MS } : {};
+  return new TransientError(code, text, { cause: error, ...retryDelay });
 }

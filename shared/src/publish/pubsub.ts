@@ -10,16 +10,16 @@ import { PubSub, v1 } from '@google-cloud/pubsub';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
-import { guardedStart } from '../google/client.ts';
+import { guardClientStart } from '../google/client.ts';
 import { consoleLog, type Log } from '../core/log.ts';
 import { checkOutgoing, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkEmulator, checkNode, textWithAdvice } from '../google/pubsub-start.ts';
 import { withTimeLimit } from '../async/time-limit.ts';
 import { withActiveTrace } from '../telemetry/trace-context.ts';
-import { batching, timedOut } from './batching.ts';
+import { batching, publishTimeoutError } from './batching.ts';
 import { publishError } from './pubsub-errors.ts';
 import { MAX_REQUEST_BYTES, type Publisher } from './publisher.ts';
-import { unconfirmed } from './send-all.ts';
+import { unconfirmedError } from './send-all.ts';
 import {
   address,
   checkBelow,
@@ -32,7 +32,7 @@ import {
   port,
   required,
   text,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 export type PubsubPublisherOptions = Readonly<{
@@ -66,7 +66,7 @@ export type PubsubPublisher = Publisher &
 /** Google's packages declare optional fields differently, so the options need a cast. */
 type ClientOptions = ConstructorParameters<typeof v1.PublisherClient>[0];
 
-const aPubsub = port(['getClientConfig', 'topic'], 'a Pub/Sub client, for example new PubSub()');
+const checkPubsubClient = port(['getClientConfig', 'topic'], 'a Pub/Sub client, for example new PubSub()');
 
 /**
  * Creates a publisher that uses the project, endpoint and credentials of `client`. Closing the publisher does not
@@ -78,12 +78,12 @@ const aPubsub = port(['getClientConfig', 'topic'], 'a Pub/Sub client, for exampl
  */
 export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions = {}): PubsubPublisher {
   checkNode();
-  aPubsub('client', client);
+  checkPubsubClient('client', client);
   checkOptions<PubsubPublisherOptions>(options, {
     publishTimeout: durationFrom('1ms'),
     batchDelay: duration,
-    batchMessages: whole(1, 1_000),
-    maxBytes: whole(1),
+    batchMessages: integer(1, 1_000),
+    maxBytes: integer(1),
     clock: aClock,
     log: aLog,
   });
@@ -108,7 +108,7 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
     if (connection === undefined) checkEmulator(client, log);
     connection ??= client
       .getClientConfig()
-      .then((config) => guardedStart(new v1.PublisherClient(config as ClientOptions)));
+      .then((config) => guardClientStart(new v1.PublisherClient(config as ClientOptions)));
     // Credentials may become available later.
     connection.catch(() => {
       connection = undefined;
@@ -171,16 +171,16 @@ export function pubsubPublisher(client: PubSub, options: PubsubPublisherOptions 
       assertOpen();
       checkBatch(messages, maxBytes);
       if (messages.length === 0) return [];
-      const copies = tracedBatch(messages, maxBytes).map(copyOf);
+      const copies = withBatchTrace(messages, maxBytes).map(copyOf);
       const request = withTimeLimit(
         clock,
         timeoutMs,
         () => send(copies),
-        () => timedOut(timeoutMs),
+        () => publishTimeoutError(timeoutMs),
       );
       batchRequests.add(request);
       const ids = await request.finally(() => batchRequests.delete(request));
-      if (ids.length !== copies.length || ids.includes('')) throw unconfirmed();
+      if (ids.length !== copies.length || ids.includes('')) throw unconfirmedError();
       return ids;
     },
     close() {
@@ -226,7 +226,7 @@ function checkBatch(messages: readonly OutgoingMessage[], maxBytes: number): voi
 }
 
 /** A batch is one request, so it gets no trace context if that would make the request too large. */
-function tracedBatch(messages: readonly OutgoingMessage[], maxBytes: number): readonly OutgoingMessage[] {
+function withBatchTrace(messages: readonly OutgoingMessage[], maxBytes: number): readonly OutgoingMessage[] {
   const traced = messages.map((message) => withActiveTrace(message, maxBytes));
   const bytes = traced.reduce((sum, message) => sum + messageBytes(message), 0);
   return bytes > MAX_REQUEST_BYTES ? messages : traced;

@@ -7,7 +7,7 @@ import type { Attributes } from '../core/message.ts';
 import { isObject } from '../core/options.ts';
 
 /** Maps Pub/Sub's attribute names to the toolkit's. */
-const NAMES: Readonly<Record<string, string>> = {
+const ATTRIBUTE_NAMES: Readonly<Record<string, string>> = {
   googclient_schemaname: ATTRIBUTE.sourceSchemaName,
   googclient_schemarevisionid: ATTRIBUTE.sourceSchemaRevisionId,
   googclient_schemaencoding: ATTRIBUTE.sourceSchemaEncoding,
@@ -35,10 +35,10 @@ export function schemaOf(message: Readonly<{ attributes: Attributes }>): Message
   isObject('message', message);
   const { attributes } = message;
   isObject('message.attributes', attributes);
-  const known = { ...attributes, ...schemaAttributes(attributes) };
-  const name = known[ATTRIBUTE.sourceSchemaName];
-  const encoding = known[ATTRIBUTE.sourceSchemaEncoding];
-  const revisionId = known[ATTRIBUTE.sourceSchemaRevisionId];
+  const allAttributes = { ...attributes, ...schemaAttributes(attributes) };
+  const name = allAttributes[ATTRIBUTE.sourceSchemaName];
+  const encoding = allAttributes[ATTRIBUTE.sourceSchemaEncoding];
+  const revisionId = allAttributes[ATTRIBUTE.sourceSchemaRevisionId];
   if (name === undefined || encoding === undefined) return undefined;
   return { name, encoding, ...(revisionId !== undefined && { revisionId }) };
 }
@@ -48,15 +48,15 @@ export function schemaOf(message: Readonly<{ attributes: Attributes }>): Message
  * useless without its encoding.
  */
 export function schemaAttributes(attributes: Attributes): Attributes {
-  const found = Object.entries(NAMES).flatMap(([theirs, ours]) => {
-    const value = attributes[theirs];
-    return value === undefined ? [] : [[ours, value] as const];
+  const entries = Object.entries(ATTRIBUTE_NAMES).flatMap(([pubsubName, toolkitName]) => {
+    const value = attributes[pubsubName];
+    return value === undefined ? [] : [[toolkitName, value] as const];
   });
-  return Object.fromEntries(found);
+  return Object.fromEntries(entries);
 }
 
 /** Removes the toolkit's schema attributes if Pub/Sub wrote a newer schema on the received message. */
 export const withoutOlderSchema = (attributes: Attributes, received: Attributes): Attributes =>
   Object.keys(schemaAttributes(received)).length === 0
     ? attributes
-    : without(attributes, Object.values(NAMES));
+    : without(attributes, Object.values(ATTRIBUTE_NAMES));

@@ -9,7 +9,7 @@ import type { OutgoingMessage } from '../core/message.ts';
 export type Send = (messages: readonly OutgoingMessage[]) => Promise<readonly string[]>;
 
 /** The error code for a request that contains an invalid message. */
-export const REFUSED = 'PUBLISH_REFUSED';
+export const PUBLISH_REFUSED = 'PUBLISH_REFUSED';
 
 export type Entry = Readonly<{
   message: OutgoingMessage;
@@ -34,13 +34,14 @@ export async function sendAll(
     let failure: unknown;
     for (const [index, entry] of entries.entries()) {
       const id = ids[index];
-      if (id === undefined || id === '') entry.reject((failure = unconfirmed()));
+      if (id === undefined || id === '') entry.reject((failure = unconfirmedError()));
       else entry.resolve(id);
     }
     if (failure !== undefined) stop(failure);
   } catch (error) {
     const isPermanent = error instanceof PermanentError;
-    if (isPermanent && error.code === REFUSED && entries.length > 1) return sendEach(send, entries, stop);
+    if (isPermanent && error.code === PUBLISH_REFUSED && entries.length > 1)
+      return sendEach(send, entries, stop);
     for (const entry of entries) entry.reject(error);
     if (!isPermanent) stop(error);
   }
@@ -57,18 +58,18 @@ async function sendEach(
     if (entry.isAnswered()) continue;
     await sendAll(send, [entry], (failure) => {
       isStopped = true;
-      for (const later of entries.slice(index + 1)) later.reject(behind(failure));
+      for (const later of entries.slice(index + 1)) later.reject(earlierPublishFailedError(failure));
       stop(failure);
     });
   }
 }
 
-export const unconfirmed = (): TransientError =>
+export const unconfirmedError = (): TransientError =>
   new TransientError(
     'PUBLISH_UNCONFIRMED',
     'Pub/Sub returned no ID for the message, so the publish is unconfirmed.',
   );
-export const behind = (cause: unknown): TransientError =>
+export const earlierPublishFailedError = (cause: unknown): TransientError =>
   new TransientError('PUBLISH_FAILED', 'The message was not sent because an earlier publish failed.', {
     cause,
   });

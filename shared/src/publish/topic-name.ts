@@ -1,9 +1,9 @@
 /** Expands topic names before they are stored. A reader in another project would resolve a short name differently. */
 import { PermanentError } from '../core/errors.ts';
 
-const FULL = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
+const FULL_TOPIC_NAME = /^projects\/[^/\s]+\/topics\/[^/\s]+$/;
 
-export const isFullTopicName = (topic: string): boolean => FULL.test(topic);
+export const isFullTopicName = (topic: string): boolean => FULL_TOPIC_NAME.test(topic);
 
 /** Expands a topic ID with `project`. Throws PermanentError `INVALID_MESSAGE` for an invalid name. */
 export function fullTopicName(topic: string, project: string): string {

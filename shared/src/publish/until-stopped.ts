@@ -18,16 +18,16 @@ export function untilStopped(publisher: Publisher, stop: AbortSignal): Publisher
   aPublisher('publisher', publisher);
   const unlessStopped = <Result>(send: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
-      const end = (): void =>
+      const rejectAsStopped = (): void =>
         reject(
           new TransientError(
             'PUBLISH_STOPPED',
             'The process is shutting down, so the publish was not confirmed.',
           ),
         );
-      if (stop.aborted) return end();
-      const forget = onAbort(stop, end);
-      send().then(resolve, reject).finally(forget);
+      if (stop.aborted) return rejectAsStopped();
+      const removeListener = onAbort(stop, rejectAsStopped);
+      send().then(resolve, reject).finally(removeListener);
     });
   const publishBatch = publisher.publishBatch?.bind(publisher);
   return {

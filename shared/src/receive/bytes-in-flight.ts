@@ -9,7 +9,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { consoleLog, type Log } from '../core/log.ts';
-import { checkOptions, clock as aClock, log as aLog, required, text, whole } from '../core/options.ts';
+import { checkOptions, clock as aClock, log as aLog, required, text, integer } from '../core/options.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { ATTR, type Capability, count } from '../telemetry/instruments.ts';
 
@@ -42,10 +42,10 @@ export type BytesInFlightOptions = Readonly<{
 }>;
 
 /** What a request, or a part of it, has taken. `request.own` is the sum over the request and its parts. */
-type Share = { readonly request: { own: number }; bytes: number; isOver: boolean };
+type Reservation = { readonly request: { own: number }; bytes: number; isOver: boolean };
 
 /** Rejections come in bursts, so they are logged at most once a minute. */
-const LINE_EVERY_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 
 /**
  * Creates a limit on the bytes that concurrent requests hold in memory. Throws ConfigError `INVALID_OPTION`.
@@ -57,69 +57,69 @@ const LINE_EVERY_MS = 60_000;
  */
 export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
   checkOptions<BytesInFlightOptions>(options, {
-    limit: required(whole(1)),
+    limit: required(integer(1)),
     clock: aClock,
     log: aLog,
     capability: required(text),
   });
   const { limit, clock = systemClock(), log = consoleLog(), capability } = options;
-  const shares = new AsyncLocalStorage<Share>();
-  let total = 0;
-  let refused = 0;
-  let saidAt = -Infinity;
+  const reservations = new AsyncLocalStorage<Reservation>();
+  let totalBytes = 0;
+  let rejectedCount = 0;
+  let lastLoggedAt = -Infinity;
 
-  const refuse = (bytes: number): false => {
+  const recordRejection = (bytes: number): false => {
     count('memoryRefusals', { [ATTR.capability]: capability });
-    refused += 1;
-    if (clock.monotonic() - saidAt >= LINE_EVERY_MS) {
-      saidAt = clock.monotonic();
+    rejectedCount += 1;
+    if (clock.monotonic() - lastLoggedAt >= LOG_INTERVAL_MS) {
+      lastLoggedAt = clock.monotonic();
       log.warn('Rejected a request because too many bytes are in flight. It will be retried.', {
         event: 'memory_full',
         bytes,
-        inFlightBytes: total,
+        inFlightBytes: totalBytes,
         acceptedBytes: limit,
-        refused,
+        refused: rejectedCount,
       });
-      refused = 0;
+      rejectedCount = 0;
     }
     return false;
   };
 
-  const withShare = async <Result>(
-    request: Share['request'],
+  const withReservation = async <Result>(
+    request: Reservation['request'],
     work: () => Promise<Result>,
   ): Promise<Result> => {
-    const share: Share = { request, bytes: 0, isOver: false };
+    const reservation: Reservation = { request, bytes: 0, isOver: false };
     try {
-      return await shares.run(share, work);
+      return await reservations.run(reservation, work);
     } finally {
-      total -= share.bytes;
-      request.own -= share.bytes;
-      share.isOver = true;
+      totalBytes -= reservation.bytes;
+      request.own -= reservation.bytes;
+      reservation.isOver = true;
     }
   };
 
   return {
-    during: (work) => withShare({ own: 0 }, work),
+    during: (work) => withReservation({ own: 0 }, work),
     duringPart(work) {
-      const share = shares.getStore();
-      return share === undefined ? work() : withShare(share.request, work);
+      const reservation = reservations.getStore();
+      return reservation === undefined ? work() : withReservation(reservation.request, work);
     },
     take(bytes) {
-      const share = shares.getStore();
-      if (share === undefined || share.isOver) return true;
-      const { request } = share;
-      if (total > request.own && total + bytes > limit) return refuse(bytes);
-      share.bytes += bytes;
+      const reservation = reservations.getStore();
+      if (reservation === undefined || reservation.isOver) return true;
+      const { request } = reservation;
+      if (totalBytes > request.own && totalBytes + bytes > limit) return recordRejection(bytes);
+      reservation.bytes += bytes;
       request.own += bytes;
-      total += bytes;
+      totalBytes += bytes;
       return true;
     },
   };
 }
 
 /**
- * Wraps a payload store so that loaded payloads count toward `room`. `get` rejects with TransientError `MEMORY_FULL`
+ * Wraps a payload store so that loaded payloads count toward `limiter`. `get` rejects with TransientError `MEMORY_FULL`
  * if a payload does not fit.
  *
  * @internal
@@ -127,12 +127,12 @@ export function bytesInFlight(options: BytesInFlightOptions): BytesInFlight {
  * const room = bytesInFlight({ limit: bytesFor(512 * 1_048_576), capability: 'delivery' });
  * const bounded = payloadsThatFit(firestorePayloads(firestore), room);
  */
-export function payloadsThatFit(payloads: PayloadStore, room: BytesInFlight): PayloadStore {
+export function payloadsThatFit(payloads: PayloadStore, limiter: BytesInFlight): PayloadStore {
   return {
     ...payloads,
-    duringPart: (work) => room.duringPart(work),
+    duringPart: (work) => limiter.duringPart(work),
     async get(ref) {
-      if (!room.take(ref.bytes)) {
+      if (!limiter.take(ref.bytes)) {
         throw new TransientError(
           'MEMORY_FULL',
           `A payload of ${ref.bytes} bytes cannot be loaded now, because too many bytes are in flight.`,

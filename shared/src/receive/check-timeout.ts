@@ -1,5 +1,5 @@
 /** Validates `handlerTimeout` before a receiver takes its first message. */
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import type { Handler } from '../core/handler.ts';
 import { traitsOf } from '../core/traits.ts';
@@ -10,10 +10,10 @@ import { traitsOf } from '../core/traits.ts';
  */
 export function checkTimeout(handler: Handler, handlerTimeout: Duration): number {
   const milliseconds = toMilliseconds(handlerTimeout, 'handlerTimeout');
-  const least = traitsOf(handler).leastTime;
-  if (least === undefined || milliseconds > least.milliseconds) return milliseconds;
-  const accepted =
-    `more than ${least.option} (${least.milliseconds} ms), ` +
+  const minimum = traitsOf(handler).minimumTime;
+  if (minimum === undefined || milliseconds > minimum.milliseconds) return milliseconds;
+  const expected =
+    `more than ${minimum.option} (${minimum.milliseconds} ms), ` +
     'because no handler could start otherwise. Use at least twice that, to leave time for the store';
-  throw refused('handlerTimeout', handlerTimeout, accepted);
+  throw optionError('handlerTimeout', handlerTimeout, expected);
 }

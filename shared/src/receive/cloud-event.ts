@@ -4,7 +4,15 @@
  */
 import type { Message } from '../core/message.ts';
 import { readEnvelope, readTime } from './envelope.ts';
-import { decodeBase64, type Fields, invalidBody, isFields, parseJson, shown, typeName } from './fields.ts';
+import {
+  decodeBase64,
+  type Fields,
+  invalidBody,
+  isFields,
+  parseJson,
+  formatValue,
+  typeName,
+} from './fields.ts';
 import { type Headers, mediaType } from './http-request.ts';
 
 /** https://github.com/googleapis/google-cloudevents (`MessagePublishedData`). */
@@ -25,7 +33,10 @@ export function readBinaryEvent(headers: Headers, rawBody: Uint8Array, nowMs: nu
 
 export function readStructuredEvent(headers: Headers, rawBody: Uint8Array, nowMs: number): Message {
   if (mediaType(headers) !== `${STRUCTURED}+json`) {
-    throw invalidBody('Header content-type', `is ${shown(mediaType(headers))}. Expected: ${STRUCTURED}+json`);
+    throw invalidBody(
+      'Header content-type',
+      `is ${formatValue(mediaType(headers))}. Expected: ${STRUCTURED}+json`,
+    );
   }
   const event = parseJson(rawBody);
   if (!isFields(event)) throw invalidBody('The body', 'of a CloudEvent is not a JSON object in UTF-8');
@@ -43,5 +54,5 @@ function eventData(event: Fields): Fields {
 }
 
 function checkType(type: unknown, path: string): void {
-  if (type !== EVENT_TYPE) throw invalidBody(path, `is ${shown(type)}. Expected: ${EVENT_TYPE}`);
+  if (type !== EVENT_TYPE) throw invalidBody(path, `is ${formatValue(type)}. Expected: ${EVENT_TYPE}`);
 }

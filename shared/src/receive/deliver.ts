@@ -100,7 +100,7 @@ export async function deliver(handler: Handler, message: Message, options: Deliv
     }
     const outcome =
       source === undefined
-        ? retry(unknownSource(message))
+        ? retry(unknownSourceError(message))
         : await run(handler, message, source, { ...options, clock, log });
     callReport(options, outcome, log);
     return outcome;
@@ -134,9 +134,9 @@ function callReport({ report }: DeliverOptions, outcome: Outcome, log: Log): voi
   }
 }
 
-type Run = DeliverOptions & Readonly<{ clock: Clock; log: Log }>;
+type RunOptions = DeliverOptions & Readonly<{ clock: Clock; log: Log }>;
 
-function run(handler: Handler, message: Message, source: string, options: Run): Promise<Outcome> {
+function run(handler: Handler, message: Message, source: string, options: RunOptions): Promise<Outcome> {
   const { clock, consumer, log } = options;
   const timeoutMs = toMilliseconds(options.handlerTimeout, 'handlerTimeout');
   const controller = new AbortController();
@@ -149,10 +149,10 @@ function run(handler: Handler, message: Message, source: string, options: Run): 
     ...(options.isLastTry === true && { isLastTry: true }),
   });
   return new Promise((resolve) => {
-    let over = false;
+    let hasEnded = false;
     const end = (error: TransientError): void => {
-      if (over) return;
-      over = true;
+      if (hasEnded) return;
+      hasEnded = true;
       release();
       controller.abort(error);
       resolve(retry(error));
@@ -161,22 +161,22 @@ function run(handler: Handler, message: Message, source: string, options: Run): 
     const cancel = clock.after(timeoutMs, () => {
       end(new TransientError('HANDLER_TIMEOUT', `The handler took longer than ${options.handlerTimeout}.`));
     });
-    const forget = options.stop && onAbort(options.stop, onStop);
+    const removeStopListener = options.stop && onAbort(options.stop, onStop);
     const release = (): void => {
       cancel();
-      forget?.();
+      removeStopListener?.();
     };
     // An abort listener is not called for a signal that is already aborted.
     if (options.stop?.aborted === true) return onStop();
     void compose(handler, [])(message, context).then((outcome) => {
       release();
-      if (over)
+      if (hasEnded)
         log.warn(
           'A handler finished after its deadline, so its outcome is ignored.',
           outcomeFields(message, outcome),
         );
-      const isLeftOver = outcome.kind === 'ack' && !isPublished(outcome);
-      resolve(isLeftOver ? retry(unpublished()) : outcome);
+      const hasUnpublished = outcome.kind === 'ack' && !isPublished(outcome);
+      resolve(hasUnpublished ? retry(unpublishedError()) : outcome);
     });
   });
 }
@@ -204,8 +204,8 @@ export function logOutcome(message: Message, outcome: Outcome, log: Log): void {
   if (outcome.kind === 'ack') return log.debug?.('done', fields);
   // Only DEBUG lines show full identifiers, so this line explains the hashes in the next one.
   log.debug?.('not done', { messageId: message.id, ...identifiersOf(message) });
-  const isDone = outcome.kind === 'deadLetter' && outcome.published === true;
-  const text = isDone ? 'dead-lettered' : 'The delivery failed, and the message will be redelivered.';
+  const isDeadLettered = outcome.kind === 'deadLetter' && outcome.published === true;
+  const text = isDeadLettered ? 'dead-lettered' : 'The delivery failed, and the message will be redelivered.';
   const fault = faultOf(outcome.error);
   // The message cannot succeed until an operator fixes the deployment.
   if (fault === 'deployment') log.error(text, { event: 'deployment_fault', ...fields });
@@ -226,14 +226,14 @@ function identifiersOf({ attributes, orderingKey }: Message): LogFields {
 /**
  * The message is retried until a source is configured. Without one, equal message IDs from two topics would collide.
  */
-const unknownSource = (message: Message): ConfigError =>
+const unknownSourceError = (message: Message): ConfigError =>
   new ConfigError(
     'SOURCE_UNKNOWN',
     `Message ${message.id} does not name its subscription. Set the source option, or SOURCE_SUBSCRIPTION in a function.`,
   );
 
 /** Acknowledging the message would silently lose the messages that the handler returned. */
-const unpublished = (): ConfigError =>
+const unpublishedError = (): ConfigError =>
   new ConfigError(
     'NOT_PUBLISHED',
     'The handler returned messages that were not published. Wrap it in guarded, or in the publishing middleware.',

@@ -15,7 +15,7 @@ import {
   invalidBody,
   isFields,
   optionalText,
-  shown,
+  formatValue,
   typeName,
 } from './fields.ts';
 
@@ -33,7 +33,7 @@ export function readEnvelope(body: Fields, path: string, arrival: Arrival): Mess
   if (!isFields(message)) throw invalidBody(`${path}message`, `is ${typeName(message)}. Expected: an object`);
   return {
     ...readMessage(message, `${path}message.`, arrival),
-    ...delivery(
+    ...deliveryFields(
       body['deliveryAttempt'] ?? body['delivery_attempt'],
       optionalText(body['subscription'], `${path}subscription`),
     ),
@@ -45,32 +45,36 @@ export function readMessage(message: Fields, path: string, { nowMs, eventMs }: A
   const id = optionalText(field(message, 'messageId', 'message_id'), `${path}messageId`);
   if (id === undefined) throw invalidBody(`${path}messageId`, 'is missing. Expected: a message ID');
   const orderingKey = optionalText(field(message, 'orderingKey', 'ordering_key'), `${path}orderingKey`);
-  const ownMs = readTime(field(message, 'publishTime', 'publish_time'), `${path}publishTime`);
+  const publishTimeMs = readTime(field(message, 'publishTime', 'publish_time'), `${path}publishTime`);
   return {
     id,
     data: decodeBase64(message['data'], `${path}data`),
     attributes: readAttributes(message['attributes'], `${path}attributes`),
-    ...publishTimeOf([ownMs, eventMs], nowMs),
+    ...publishTimeOf([publishTimeMs, eventMs], nowMs),
     ...(orderingKey !== undefined && { orderingKey }),
   };
 }
 
 /** Returns a Message's delivery fields, and omits those without a value. */
-export function delivery(
+export function deliveryFields(
   attempt: unknown,
   subscription: string | undefined,
 ): Pick<Message, 'deliveryAttempt' | 'subscription'> {
-  const number = typeof attempt === 'string' ? Number(attempt) : attempt;
+  const attemptNumber = typeof attempt === 'string' ? Number(attempt) : attempt;
   // Emulators send 0 if the subscription has no dead-letter policy.
-  const counted = typeof number === 'number' && Number.isSafeInteger(number) && number > 0;
-  return { ...(counted && { deliveryAttempt: number }), ...(subscription !== undefined && { subscription }) };
+  const isValidAttempt =
+    typeof attemptNumber === 'number' && Number.isSafeInteger(attemptNumber) && attemptNumber > 0;
+  return {
+    ...(isValidAttempt && { deliveryAttempt: attemptNumber }),
+    ...(subscription !== undefined && { subscription }),
+  };
 }
 
 /** Returns milliseconds since the epoch, or undefined for an absent value. Throws for an invalid time. */
 export function readTime(value: unknown, path: string): number | undefined {
   if (value === undefined || value === '') return undefined;
   const time = typeof value === 'string' ? parseTimestamp(value) : undefined;
-  if (time === undefined) throw invalidBody(path, `is ${shown(value)}. Expected: an RFC 3339 time`);
+  if (time === undefined) throw invalidBody(path, `is ${formatValue(value)}. Expected: an RFC 3339 time`);
   return time;
 }
 
@@ -78,8 +82,8 @@ function readAttributes(value: unknown, path: string): Attributes {
   if (value === undefined || value === null) return {};
   if (!isFields(value)) throw invalidBody(path, `is ${typeName(value)}. Expected: an object of strings`);
   for (const [key, text] of Object.entries(value)) {
-    const name = `${path}[${shown(key)}]`;
-    if (typeof text !== 'string') throw invalidBody(name, `is ${shown(text)}. Expected: a string`);
+    const name = `${path}[${formatValue(key)}]`;
+    if (typeof text !== 'string') throw invalidBody(name, `is ${formatValue(text)}. Expected: a string`);
     if (!key.isWellFormed() || !text.isWellFormed()) {
       throw invalidBody(name, 'contains half a surrogate pair');
     }

@@ -1,9 +1,9 @@
 /** `pubsub-guarantees/receive/fetch`: a push endpoint for Hono, Next.js and other frameworks that use the Fetch API. */
 import { type Clock, systemClock } from '../core/clock.ts';
-import { refused, textOf } from '../core/errors.ts';
+import { optionError, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { consoleLog } from '../core/log.ts';
-import { checkOptions, required, text, whole } from '../core/options.ts';
+import { checkOptions, required, text, integer } from '../core/options.ts';
 import { propertyOf } from '../core/shown-value.ts';
 import { googleKeys, tokenVerifier } from './google-token.ts';
 import {
@@ -61,7 +61,7 @@ export function fetchHandler(
         { audience: required(text), serviceAccount: required(text), keysUrl: text },
         path,
       ),
-    maxBodyBytes: whole(1),
+    maxBodyBytes: integer(1),
   });
   const { token, maxBodyBytes = DEFAULT_MAX_BODY_BYTES, ...rest } = options;
   const { clock = systemClock(), log = consoleLog() } = rest;
@@ -81,10 +81,10 @@ export function fetchHandler(
 
   return async (request) => {
     if (typeof propertyOf(propertyOf(request, 'headers'), 'get') !== 'function') {
-      throw refused('request', request, 'a Request of the Fetch API, such as c.req.raw in Hono');
+      throw optionError('request', request, 'a Request of the Fetch API, such as c.req.raw in Hono');
     }
-    const verdict = await verify?.(request.headers.get('authorization') ?? '');
-    if (verdict?.allowed === false) return reject(verdict);
+    const verification = await verify?.(request.headers.get('authorization') ?? '');
+    if (verification?.allowed === false) return reject(verification);
     const rawBody = await readBody(request, maxBodyBytes, clock);
     if (!(rawBody instanceof Uint8Array)) return reject(rawBody);
     return toResponse(

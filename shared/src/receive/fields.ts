@@ -46,7 +46,7 @@ export function field(fields: Fields, ...spellings: readonly string[]): unknown 
 /** Returns a non-empty string, or undefined if the value is absent or empty. */
 export function optionalText(value: unknown, path: string): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
-  if (typeof value !== 'string') throw invalidBody(path, `is ${shown(value)}. Expected: a string`);
+  if (typeof value !== 'string') throw invalidBody(path, `is ${formatValue(value)}. Expected: a string`);
   if (!value.isWellFormed()) throw invalidBody(path, 'contains half a surrogate pair');
   return value;
 }
@@ -59,7 +59,7 @@ export function typeName(value: unknown): string {
 }
 
 /** Shortens a value for an error message. Do not use it for a payload. */
-export function shown(value: unknown): string {
+export function formatValue(value: unknown): string {
   const text = value === undefined ? 'missing' : (JSON.stringify(value) ?? typeof value);
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { test, type TestContext } from 'node:test';
-import { googleKeys, type KeyReader, keptKeys } from './google-keys.ts';
+import { googleKeys, type KeyReader, createKeyCache } from './google-keys.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -14,7 +14,7 @@ function world() {
     if (!state.isReachable) throw new Error('unreachable');
     return { certificates: state.served, maxAgeMs: HOUR_MS };
   };
-  return { state, keys: keptKeys(read, () => state.time) };
+  return { state, keys: createKeyCache(read, () => state.time) };
 }
 
 test('a failed fetch for an unknown key ID does not evict the cached keys', async () => {

@@ -8,21 +8,21 @@
 import { type Certificates, OAuth2Client } from 'google-auth-library';
 
 /** The PEM keys by key ID, and how long they may be cached. */
-type KeyReading = Readonly<{ certificates: Certificates; maxAgeMs: number }>;
+type FetchedKeys = Readonly<{ certificates: Certificates; maxAgeMs: number }>;
 
 /** Fetches the keys once. Rejects if they are unavailable. */
-export type KeyReader = () => Promise<KeyReading>;
+export type KeyReader = () => Promise<FetchedKeys>;
 
 /** Returns the keys for verifying a token with this key ID. Rejects if the key is unknown and the fetch fails. */
 export type KeySource = (keyId: string) => Promise<Certificates>;
 
 const READ_TIMEOUT_MS = 10_000;
 /** Anyone can send a token with an unknown key ID, so such tokens cause at most one fetch a minute. */
-const REREAD_MS = 60_000;
-const FIRST_PAUSE_MS = 1_000;
-const LONGEST_PAUSE_MS = 60_000;
+const MIN_REFETCH_INTERVAL_MS = 60_000;
+const MIN_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 60_000;
 /** Long enough to survive an outage, but a revoked key must not stay valid forever. */
-const STALE_MS = 86_400_000;
+const MAX_STALE_MS = 86_400_000;
 
 /** Reads Google's own keys. `address` is for tests; default: Google's. */
 export function googleKeys(address?: string): KeyReader {
@@ -39,47 +39,50 @@ export function googleKeys(address?: string): KeyReader {
   };
 }
 
-type Kept = Readonly<{ certificates: Certificates; readAt: number; freshUntil: number }>;
+type CachedKeys = Readonly<{ certificates: Certificates; readAt: number; freshUntil: number }>;
 
 /** `monotonic` is in milliseconds. */
-export function keptKeys(read: KeyReader, monotonic: () => number): KeySource {
-  let kept: Kept | undefined;
-  let reading: Promise<Kept> | undefined;
+export function createKeyCache(read: KeyReader, monotonic: () => number): KeySource {
+  let cached: CachedKeys | undefined;
+  let pendingFetch: Promise<CachedKeys> | undefined;
   let failures = 0;
-  let pausedUntil = -Infinity;
+  let backoffUntil = -Infinity;
 
-  const readOnce = async (): Promise<Kept> => {
+  const readOnce = async (): Promise<CachedKeys> => {
     try {
       const { certificates, maxAgeMs } = await read();
       const readAt = monotonic();
       failures = 0;
-      kept = { certificates, readAt, freshUntil: readAt + maxAgeMs };
-      return kept;
+      cached = { certificates, readAt, freshUntil: readAt + maxAgeMs };
+      return cached;
     } catch (error) {
-      pausedUntil = monotonic() + Math.min(FIRST_PAUSE_MS * 2 ** failures, LONGEST_PAUSE_MS);
+      backoffUntil = monotonic() + Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS);
       failures += 1;
       throw error;
     } finally {
-      reading = undefined;
+      pendingFetch = undefined;
     }
   };
-  const refreshed = (): Promise<Kept> => {
-    if (reading !== undefined) return reading;
-    if (monotonic() < pausedUntil)
+  const refresh = (): Promise<CachedKeys> => {
+    if (pendingFetch !== undefined) return pendingFetch;
+    if (monotonic() < backoffUntil)
       return Promise.reject(new Error('The previous fetch failed a moment ago.'));
-    reading = readOnce();
-    return reading;
+    pendingFetch = readOnce();
+    return pendingFetch;
   };
   return async (keyId) => {
     const now = monotonic();
-    if (kept === undefined || now >= kept.freshUntil + STALE_MS) return (await refreshed()).certificates;
-    const { certificates, readAt, freshUntil } = kept;
+    if (cached === undefined || now >= cached.freshUntil + MAX_STALE_MS)
+      return (await refresh()).certificates;
+    const { certificates, readAt, freshUntil } = cached;
     if (!Object.hasOwn(certificates, keyId)) {
       // A new key is fetched when its first token arrives.
-      return now - readAt < REREAD_MS && failures === 0 ? certificates : (await refreshed()).certificates;
+      return now - readAt < MIN_REFETCH_INTERVAL_MS && failures === 0
+        ? certificates
+        : (await refresh()).certificates;
     }
     if (now < freshUntil) return certificates;
-    return refreshed().then(
+    return refresh().then(
       (fresh) => fresh.certificates,
       () => certificates,
     );

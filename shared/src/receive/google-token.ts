@@ -4,7 +4,7 @@
  */
 import { type Certificates, OAuth2Client, type TokenPayload } from 'google-auth-library';
 import type { Clock } from '../core/clock.ts';
-import { type KeyReader, keptKeys } from './google-keys.ts';
+import { type KeyReader, createKeyCache } from './google-keys.ts';
 
 export { googleKeys, type KeyReader } from './google-keys.ts';
 
@@ -15,7 +15,7 @@ export type AcceptedTokens = Readonly<{ audiences: readonly string[]; serviceAcc
  * 401: the token is missing or invalid. 403: it belongs to another caller. 503: Google's keys are unavailable.
  * `proof` separates requests without a token, which anyone can send, from those that may carry a waiting message.
  */
-export type Verdict =
+export type TokenVerification =
   | Readonly<{ allowed: true }>
   | Readonly<{
       allowed: false;
@@ -34,8 +34,8 @@ export function tokenVerifier(
   { audiences, serviceAccounts }: AcceptedTokens,
   keys: KeyReader,
   clock: Pick<Clock, 'now' | 'monotonic'>,
-): (authorization: string) => Promise<Verdict> {
-  const keysFor = keptKeys(keys, () => clock.monotonic());
+): (authorization: string) => Promise<TokenVerification> {
+  const keysFor = createKeyCache(keys, () => clock.monotonic());
   return async (authorization) => {
     const token = /^Bearer ([\w.~+/=-]+)$/i.exec(authorization)?.[1];
     if (token === undefined)
@@ -43,7 +43,7 @@ export function tokenVerifier(
     const { alg, kid } = headerOf(token);
     // Google uses only this algorithm, so a token cannot choose another.
     if (alg !== 'RS256' || typeof kid !== 'string') {
-      return refused(401, 'The token is not signed with RS256, or has no key ID.');
+      return rejection(401, 'The token is not signed with RS256, or has no key ID.');
     }
     let certificates: Certificates;
     try {
@@ -56,7 +56,7 @@ export function tokenVerifier(
         proof: 'not judged',
       };
     }
-    return verdictOn(await payloadOf(token, certificates, audiences), serviceAccounts, clock.now());
+    return verifyClaims(await payloadOf(token, certificates, audiences), serviceAccounts, clock.now());
   };
 }
 
@@ -89,28 +89,28 @@ async function payloadOf(
   }
 }
 
-function verdictOn(
+function verifyClaims(
   payload: TokenPayload | undefined,
   serviceAccounts: readonly string[],
   nowMs: number,
-): Verdict {
+): TokenVerification {
   if (payload === undefined) {
-    return refused(401, "The token's signature, issuer, audience or time is invalid.");
+    return rejection(401, "The token's signature, issuer, audience or time is invalid.");
   }
   // Google reuses a token for up to its whole hour, so a token can expire on its way here.
-  if (payload.exp * 1_000 + SKEW_MS <= nowMs) return refused(401, 'The token has expired.');
+  if (payload.exp * 1_000 + SKEW_MS <= nowMs) return rejection(401, 'The token has expired.');
   const { nbf } = payload as Readonly<{ nbf?: unknown }>;
   if (nbf !== undefined && !(typeof nbf === 'number' && nbf * 1_000 <= nowMs + SKEW_MS)) {
-    return refused(401, 'The token is not valid yet.');
+    return rejection(401, 'The token is not valid yet.');
   }
-  if (payload.email_verified !== true) return refused(403, "The token's email address is not verified.");
+  if (payload.email_verified !== true) return rejection(403, "The token's email address is not verified.");
   if (payload.email === undefined || !serviceAccounts.includes(payload.email)) {
-    return refused(403, 'The token belongs to a different service account.');
+    return rejection(403, 'The token belongs to a different service account.');
   }
   return { allowed: true };
 }
 
-const refused = (status: 401 | 403, reason: string): Verdict => ({
+const rejection = (status: 401 | 403, reason: string): TokenVerification => ({
   allowed: false,
   status,
   reason,

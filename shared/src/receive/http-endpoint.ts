@@ -7,7 +7,7 @@
  */
 import type { Duration } from '../core/duration.ts';
 import { composeDeadLetter, legalAttributes } from '../dead-letter/compose-dead-letter.ts';
-import { codeOf, PermanentError, refused, textOf } from '../core/errors.ts';
+import { codeOf, PermanentError, optionError, textOf } from '../core/errors.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import type { Handler } from '../core/handler.ts';
 import { consoleLog, type Log } from '../core/log.ts';
@@ -113,19 +113,19 @@ export function httpEndpoint(
   return async (request) => {
     if (request.method !== 'POST') {
       log.warn('Rejected a request.', { status: 405, method: request.method });
-      return json(405, { error: `The method is ${request.method}. Expected: POST.` });
+      return jsonResponse(405, { error: `The method is ${request.method}. Expected: POST.` });
     }
     let message: Message;
     try {
       message = readPush(request, clock.now());
     } catch (error) {
-      return await unreadable(request, error, { ...delivery, deadLetters });
+      return await handleMalformedRequest(request, error, { ...delivery, deadLetters });
     }
-    const report = (outcome: Outcome, traced: Log): void => logOutcome(message, outcome, traced);
+    const report = (outcome: Outcome, tracedLog: Log): void => logOutcome(message, outcome, tracedLog);
     const outcome = await deliver(handler, message, { ...delivery, report });
     if (settle(outcome) === 'nack') {
       const fields = outcomeFields(message, outcome);
-      return json(503, { error: `${fields['code']}: ${fields['error']}`, messageId: message.id });
+      return jsonResponse(503, { error: `${fields['code']}: ${fields['error']}`, messageId: message.id });
     }
     return { status: 204, body: '' };
   };
@@ -134,49 +134,54 @@ export function httpEndpoint(
 function deadLettersOf(publisher?: Publisher, topic?: string): DeadLetters | undefined {
   if (publisher !== undefined && topic !== undefined) return { publisher, topic };
   if (publisher === undefined && topic === undefined) return undefined;
-  if (topic === undefined) throw refused('deadLetterTopic', topic, 'a topic, because publisher is set');
-  throw refused('publisher', publisher, `a publisher, because deadLetterTopic is set ("${topic}")`);
+  if (topic === undefined) throw optionError('deadLetterTopic', topic, 'a topic, because publisher is set');
+  throw optionError('publisher', publisher, `a publisher, because deadLetterTopic is set ("${topic}")`);
 }
 
-type Unread = Readonly<{ deadLetters: DeadLetters | undefined; log: Log; consumer: string; source?: string }>;
+type MalformedRequestOptions = Readonly<{
+  deadLetters: DeadLetters | undefined;
+  log: Log;
+  consumer: string;
+  source?: string;
+}>;
 
-async function unreadable(
+async function handleMalformedRequest(
   request: HttpRequest,
   error: unknown,
-  { deadLetters, log, consumer, source }: Unread,
+  { deadLetters, log, consumer, source }: MalformedRequestOptions,
 ): Promise<HttpResponse> {
   const [code, reason] = [codeOf(error), textOf(error)];
   if (!(error instanceof PermanentError) || code === 'NOT_FROM_PUBSUB') {
     log.warn('Rejected a request that is not a Pub/Sub delivery.', { status: 400, code, error: reason });
-    return json(400, { error: reason });
+    return jsonResponse(400, { error: reason });
   }
   if (deadLetters === undefined) {
     log.error('A delivery is malformed, and no dead-letter topic is configured.', { code, error: reason });
-    return json(503, { error: `${reason} No dead-letter topic is configured.` });
+    return jsonResponse(503, { error: `${reason} No dead-letter topic is configured.` });
   }
   try {
     const { data, attributes } = asReceived(request);
-    const letter = composeDeadLetter({
+    const deadLetter = composeDeadLetter({
       topic: deadLetters.topic,
       data,
       attributes,
       error,
       from: { consumer, source },
     });
-    const messageId = await deadLetters.publisher.publish(letter.message);
+    const messageId = await deadLetters.publisher.publish(deadLetter.message);
     log.warn('Dead-lettered a malformed delivery.', {
       code,
       error: reason,
       deadLetterId: messageId,
     });
-    return json(200, { deadLetterReason: code, deadLetterError: reason, deadLetterId: messageId });
+    return jsonResponse(200, { deadLetterReason: code, deadLetterError: reason, deadLetterId: messageId });
   } catch (failure) {
     log.error('Could not publish the dead letter of a malformed delivery.', {
       code: codeOf(failure),
       error: textOf(failure),
       deadLetterError: reason,
     });
-    return json(503, { error: `${reason} Could not publish the dead letter: ${textOf(failure)}` });
+    return jsonResponse(503, { error: `${reason} Could not publish the dead letter: ${textOf(failure)}` });
   }
 }
 
@@ -190,7 +195,7 @@ function asReceived(request: HttpRequest): { data: Uint8Array; attributes: Attri
   return { data: request.rawBody, attributes: legalAttributes(attributes) };
 }
 
-const json = (status: number, body: Readonly<Record<string, string>>): HttpResponse => ({
+const jsonResponse = (status: number, body: Readonly<Record<string, string>>): HttpResponse => ({
   status,
   body: JSON.stringify(body),
 });

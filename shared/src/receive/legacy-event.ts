@@ -3,8 +3,8 @@
  * so the receiver needs the `source` option.
  */
 import type { Message } from '../core/message.ts';
-import { delivery, readMessage, readTime } from './envelope.ts';
-import { field, type Fields, invalidBody, isFields, optionalText, shown } from './fields.ts';
+import { deliveryFields, readMessage, readTime } from './envelope.ts';
+import { field, type Fields, invalidBody, isFields, optionalText, formatValue } from './fields.ts';
 
 export function isLegacyEvent(body: Fields): boolean {
   const { context, data } = body;
@@ -16,13 +16,13 @@ export function isLegacyEvent(body: Fields): boolean {
 
 export function readLegacyEvent(body: Fields, nowMs: number): Message {
   const { context, data } = body;
-  if (!isFields(context)) throw invalidBody('context', `is ${shown(context)}. Expected: an object`);
-  if (!isFields(data)) throw invalidBody('data', `is ${shown(data)}. Expected: an object`);
+  if (!isFields(context)) throw invalidBody('context', `is ${formatValue(context)}. Expected: an object`);
+  if (!isFields(data)) throw invalidBody('data', `is ${formatValue(data)}. Expected: an object`);
   const messageId = optionalText(field(context, 'eventId', 'event_id'), 'context.eventId');
   if (messageId === undefined) throw invalidBody('context.eventId', 'is missing. Expected: a message ID');
   const eventMs = readTime(field(context, 'timestamp'), 'context.timestamp');
   return {
     ...readMessage({ ...data, messageId }, 'data.', { nowMs, eventMs }),
-    ...delivery(undefined, undefined),
+    ...deliveryFields(undefined, undefined),
   };
 }

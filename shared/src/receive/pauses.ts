@@ -6,48 +6,48 @@
  * dropped.
  */
 import { pauseAfter } from '../async/backoff.ts';
-import { codeOf, refused } from '../core/errors.ts';
-import { askedPauseMs, type Outcome } from '../core/outcome.ts';
-import { type RetryPauses, retryPauses } from '../core/options.ts';
+import { codeOf, optionError } from '../core/errors.ts';
+import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
+import { type RetryPauses, resolveBackoff } from '../core/options.ts';
 
-export type Pauses = Readonly<{
-  /** Records a failure and returns the backoff in milliseconds, at most `longestMs`. */
-  failed(messageId: string, outcome: Failed, longestMs: number): number;
+export type NackBackoff = Readonly<{
+  /** Records a failure and returns the backoff in milliseconds, at most `limitMs`. */
+  failed(messageId: string, outcome: FailedOutcome, limitMs: number): number;
   /** How many consecutive times the handler has returned no outcome for this message. */
   noOutcomes(messageId: string): number;
   /** The message is done. */
   forget(messageId: string): void;
 }>;
 
-export type Failed = Exclude<Outcome, { kind: 'ack' }>;
-type Known = Readonly<{ failures: number; noOutcomes: number }>;
+export type FailedOutcome = Exclude<Outcome, { kind: 'ack' }>;
+type FailureCounts = Readonly<{ failures: number; noOutcomes: number }>;
 
-const MIN = '100ms';
-const MAX = '60s';
+const DEFAULT_MIN_BACKOFF = '100ms';
+const DEFAULT_MAX_BACKOFF = '60s';
 /** About 100 bytes each. */
-const MOST_KNOWN = 10_000;
+const MAX_TRACKED_MESSAGES = 10_000;
 
-/** `roomMs` is how long the client can keep a message after its handler's timeout. Throws ConfigError. */
-export function growingPauses(retry: RetryPauses, roomMs: number): Pauses {
-  const { minMs, maxMs } = retryPauses(retry, MIN, MAX);
-  if (retry.max !== undefined && maxMs > roomMs) {
-    throw refused('retry.max', retry.max, `at most maxExtension minus handlerTimeout (${roomMs} ms)`);
+/** `maxHoldMs` is how long the client can keep a message after its handler's timeout. Throws ConfigError. */
+export function createNackBackoff(retry: RetryPauses, maxHoldMs: number): NackBackoff {
+  const { minMs, maxMs } = resolveBackoff(retry, DEFAULT_MIN_BACKOFF, DEFAULT_MAX_BACKOFF);
+  if (retry.max !== undefined && maxMs > maxHoldMs) {
+    throw optionError('retry.max', retry.max, `at most maxExtension minus handlerTimeout (${maxHoldMs} ms)`);
   }
-  const known = new Map<string, Known>();
+  const countsById = new Map<string, FailureCounts>();
   return {
-    failed(messageId, outcome, longestMs) {
-      const { failures, noOutcomes } = known.get(messageId) ?? { failures: 0, noOutcomes: 0 };
-      known.delete(messageId);
-      const isNone = codeOf(outcome.error) === 'NO_OUTCOME';
-      known.set(messageId, { failures: failures + 1, noOutcomes: isNone ? noOutcomes + 1 : 0 });
-      for (const oldest of known.keys()) {
-        if (known.size <= MOST_KNOWN) break;
-        known.delete(oldest);
+    failed(messageId, outcome, limitMs) {
+      const { failures, noOutcomes } = countsById.get(messageId) ?? { failures: 0, noOutcomes: 0 };
+      countsById.delete(messageId);
+      const isNoOutcome = codeOf(outcome.error) === 'NO_OUTCOME';
+      countsById.set(messageId, { failures: failures + 1, noOutcomes: isNoOutcome ? noOutcomes + 1 : 0 });
+      for (const oldest of countsById.keys()) {
+        if (countsById.size <= MAX_TRACKED_MESSAGES) break;
+        countsById.delete(oldest);
       }
-      const grown = pauseAfter(failures + 1, { minMs, maxMs });
-      return Math.max(0, Math.min(Math.max(grown, askedPauseMs(outcome)), longestMs));
+      const exponentialMs = pauseAfter(failures + 1, { minMs, maxMs });
+      return Math.max(0, Math.min(Math.max(exponentialMs, requestedDelayMs(outcome)), limitMs));
     },
-    noOutcomes: (messageId) => known.get(messageId)?.noOutcomes ?? 0,
-    forget: (messageId) => void known.delete(messageId),
+    noOutcomes: (messageId) => countsById.get(messageId)?.noOutcomes ?? 0,
+    forget: (messageId) => void countsById.delete(messageId),
   };
 }

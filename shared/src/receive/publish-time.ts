@@ -10,14 +10,14 @@ import type { Message } from '../core/message.ts';
 export type PublishTime = Pick<Message, 'publishTime' | 'assumedPublishTime'>;
 
 /** A clock that is further behind would already break certificates and tokens. */
-const MOST_AHEAD_MS = 86_400_000;
+const MAX_FUTURE_MS = 86_400_000;
 
 /**
  * `candidates` are the message's publish time and then the event's time, in milliseconds since the epoch. `nowMs` is
  * the arrival time. If no candidate is usable, each redelivery restarts a `delay`.
  */
 export function publishTimeOf(candidates: readonly (number | undefined)[], nowMs: number): PublishTime {
-  const usable = candidates.find((time) => isSet(time) && time <= nowMs + MOST_AHEAD_MS);
+  const usable = candidates.find((time) => isSet(time) && time <= nowMs + MAX_FUTURE_MS);
   if (usable !== undefined) return { publishTime: new Date(usable) };
   const isAhead = candidates.some(isSet);
   return { publishTime: new Date(nowMs), assumedPublishTime: isAhead ? 'too far ahead' : 'not set' };

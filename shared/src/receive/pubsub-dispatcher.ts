@@ -8,10 +8,10 @@ import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsu
 import { RECEIVER, type ReceiverState } from '../core/batching.ts';
 import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
-import { askedPauseMs, type Outcome } from '../core/outcome.ts';
+import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
 import { deliver, logOutcome } from './deliver.ts';
-import type { Failed } from './pauses.ts';
-import { answer, nameOf, toMessage } from './pubsub-message.ts';
+import type { FailedOutcome } from './pauses.ts';
+import { ackOrNack, subscriptionNameOf, toMessage } from './pubsub-message.ts';
 import type { ReceiveSettings } from './pubsub-options.ts';
 import { retryWaits } from './retry-waits.ts';
 import { settle } from './settle.ts';
@@ -51,7 +51,7 @@ export function pubsubDispatcher(
   const queue = slotQueue<ClientMessage>(
     clock,
     maxExtensionMs,
-    (received) => void answer(received, false, log),
+    (received) => void ackOrNack(received, false, log),
   );
   /** Deliveries that have started and are not yet acked or nacked. */
   const inFlight = new Set<Promise<void>>();
@@ -61,7 +61,7 @@ export function pubsubDispatcher(
     clock,
     log,
     maxWaiting,
-    subscription: () => nameOf(subscription),
+    subscription: () => subscriptionNameOf(subscription),
     stop,
   });
   const state: ReceiverState = { concurrency, closing: stop };
@@ -71,7 +71,7 @@ export function pubsubDispatcher(
   /** Never rejects. */
   const runHandler = async (received: ClientMessage): Promise<Outcome> => {
     try {
-      const message = toMessage(received, nameOf(subscription), clock.now());
+      const message = toMessage(received, subscriptionNameOf(subscription), clock.now());
       return await deliver(withState, message, {
         consumer,
         clock,
@@ -99,7 +99,7 @@ export function pubsubDispatcher(
     const failed = asFailed(outcome);
     const pauseMs = backoff.failed(received.id, failed, leaseEndsMs - clock.monotonic());
     if (backoff.noOutcomes(received.id) >= MAX_NO_OUTCOMES) stopReceiver(received.id);
-    else await waits.wait(received, { pauseMs, askedMs: askedPauseMs(failed) }, freeSlot);
+    else await waits.wait(received, { pauseMs, askedMs: requestedDelayMs(failed) }, freeSlot);
     return false;
   };
   const handle = async (received: ClientMessage): Promise<void> => {
@@ -113,7 +113,7 @@ export function pubsubDispatcher(
     running += 1;
     const shouldAck = await (waits.resume(received, freeSlot)?.then(() => false) ??
       attempt(received, freeSlot));
-    await answer(received, shouldAck, log);
+    await ackOrNack(received, shouldAck, log);
     freeSlot();
   };
   const fillSlots = (): void => {
@@ -125,7 +125,7 @@ export function pubsubDispatcher(
     }
   };
   const dispatch = (received: ClientMessage): void => {
-    if (isClosing()) return void answer(received, false, log);
+    if (isClosing()) return void ackOrNack(received, false, log);
     queue.push(received);
     fillSlots();
   };
@@ -137,7 +137,7 @@ export function pubsubDispatcher(
       {
         event: 'receiver_stopped',
         code: 'NO_OUTCOME',
-        subscription: nameOf(subscription),
+        subscription: subscriptionNameOf(subscription),
         messageId,
         attempts: MAX_NO_OUTCOMES,
       },
@@ -155,5 +155,5 @@ export function pubsubDispatcher(
 }
 
 /** `deliver` has already converted an ack with unpublished messages to a retry. */
-const asFailed = (outcome: Outcome): Failed =>
+const asFailed = (outcome: Outcome): FailedOutcome =>
   outcome.kind === 'ack' ? { kind: 'retry', error: undefined } : outcome;

@@ -4,18 +4,18 @@ import { codeOf, textOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import { releaseNacked } from '../google/pubsub-versions.ts';
-import { delivery } from './envelope.ts';
+import { deliveryFields } from './envelope.ts';
 import { publishTimeOf } from './publish-time.ts';
 
 /** Acks or nacks a message. It waits for Pub/Sub's confirmation only on an exactly-once subscription. */
-export async function answer(received: ClientMessage, isDone: boolean, log: Log): Promise<void> {
+export async function ackOrNack(received: ClientMessage, shouldAck: boolean, log: Log): Promise<void> {
   try {
-    await (isDone ? received.ackWithResponse() : received.nackWithResponse());
-    if (!isDone) releaseNacked(received);
+    await (shouldAck ? received.ackWithResponse() : received.nackWithResponse());
+    if (!shouldAck) releaseNacked(received);
   } catch (error) {
     log.warn('Pub/Sub rejected an ack or nack, so the message will be redelivered.', {
       messageId: received.id,
-      answer: isDone ? 'ack' : 'nack',
+      answer: shouldAck ? 'ack' : 'nack',
       code: codeOfClient(error),
       error: textOf(error),
     });
@@ -25,20 +25,20 @@ export async function answer(received: ClientMessage, isDone: boolean, log: Log)
 /** `nowMs` is the arrival time, which replaces a missing publish time. */
 export function toMessage(received: ClientMessage, subscription: string, nowMs: number): Message {
   const { id, orderingKey, publishTime } = received;
-  const isFiner = publishTime.getMicroseconds() > 0 || publishTime.getNanoseconds() > 0;
+  const hasSubMillisecond = publishTime.getMicroseconds() > 0 || publishTime.getNanoseconds() > 0;
   return {
     id,
     data: Buffer.from(received.data),
     attributes: { ...received.attributes },
     // The client reports a missing time as the epoch or as an invalid date.
-    ...publishTimeOf([publishTime.getTime() + (isFiner ? 1 : 0)], nowMs),
+    ...publishTimeOf([publishTime.getTime() + (hasSubMillisecond ? 1 : 0)], nowMs),
     ...(orderingKey !== undefined && orderingKey !== '' && { orderingKey }),
-    ...delivery(received.deliveryAttempt, subscription),
+    ...deliveryFields(received.deliveryAttempt, subscription),
   };
 }
 
 /** A short name is completed with the project, which the client knows once a message has come. */
-export const nameOf = (subscription: Subscription): string =>
+export const subscriptionNameOf = (subscription: Subscription): string =>
   subscription.name.replace('{{projectId}}', subscription.pubsub.projectId);
 
 /** The client's errors have a numeric gRPC code, or a string code for acks. */

@@ -17,10 +17,10 @@ import {
   type RetryPauses,
   type Shape,
   objectOf,
-  whole,
+  integer,
 } from '../core/options.ts';
 import { checkTimeout } from './check-timeout.ts';
-import { growingPauses, type Pauses } from './pauses.ts';
+import { createNackBackoff, type NackBackoff } from './pauses.ts';
 
 export type ReceiveOptions = Readonly<{
   /** The name of your subscriber. Each consumer has its own stored records. */
@@ -76,7 +76,7 @@ export type ReceiveSettings = Readonly<{
   log: Log;
   handlerTimeout: Duration;
   concurrency: number;
-  backoff: Pauses;
+  backoff: NackBackoff;
   maxWaiting: number;
   maxExtensionMs: number;
   closeTimeoutMs: number;
@@ -91,9 +91,9 @@ const RECEIVE_SHAPE: Shape<Required<ReceiveOptions>> = {
   clock: aClock,
   log: aLog,
   handlerTimeout: durationFrom('1ms'),
-  concurrency: whole(1),
+  concurrency: integer(1),
   retry: objectOf(RETRY_SHAPE),
-  maxWaiting: whole(0),
+  maxWaiting: integer(0),
   maxExtension: duration,
   closeTimeout: duration,
   drainOnSigterm: flag,
@@ -123,7 +123,7 @@ export function resolveSettings(handler: Handler, options: ReceiveOptions): Rece
     'messages would be redelivered while their handler is running',
   );
   const maxWaiting = options.maxWaiting ?? Math.ceil(concurrency / 2);
-  const backoff = growingPauses(retry, maxExtensionMs - timeoutMs);
+  const backoff = createNackBackoff(retry, maxExtensionMs - timeoutMs);
   return {
     consumer,
     source,

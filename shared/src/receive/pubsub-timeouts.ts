@@ -31,7 +31,7 @@ export async function subscriptionWindows(
   const { callTimeout = '5s', clock = systemClock() } = options;
   const timeoutMs = toMilliseconds(callTimeout, 'callTimeout');
   const guarded = guardedPubsub(client);
-  const quietly = async <Value>(read: () => Promise<Value>): Promise<Value | undefined> => {
+  const readOrUndefined = async <Value>(read: () => Promise<Value>): Promise<Value | undefined> => {
     try {
       return await withTimeLimit(clock, timeoutMs, read, () => new Error('too slow'));
     } catch {
@@ -39,8 +39,10 @@ export async function subscriptionWindows(
     }
   };
   const [metadata, snapshots] = await Promise.all([
-    quietly(async () => (await guarded.subscription(subscription).getMetadata({ timeout: timeoutMs }))[0]),
-    quietly(async () => (await guarded.getSnapshots({ gaxOpts: { timeout: timeoutMs } }))[0]),
+    readOrUndefined(
+      async () => (await guarded.subscription(subscription).getMetadata({ timeout: timeoutMs }))[0],
+    ),
+    readOrUndefined(async () => (await guarded.getSnapshots({ gaxOpts: { timeout: timeoutMs } }))[0]),
   ]);
   if (metadata === undefined) return undefined;
   const hasSnapshots = snapshots?.some((snapshot) => snapshot.metadata?.topic === metadata.topic);
@@ -65,11 +67,11 @@ type Metadata = Readonly<{
 const DEFAULT_ATTEMPTS = 5;
 
 function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionWindows {
-  const messageRetentionMs = milliseconds(metadata.messageRetentionDuration);
-  const topicRetentionMs = milliseconds(metadata.topicMessageRetentionDuration);
+  const messageRetentionMs = durationToMs(metadata.messageRetentionDuration);
+  const topicRetentionMs = durationToMs(metadata.topicMessageRetentionDuration);
   const policy = metadata.deadLetterPolicy;
-  const minimumBackoffMs = milliseconds(metadata.retryPolicy?.minimumBackoff);
-  const maximumBackoffMs = milliseconds(metadata.retryPolicy?.maximumBackoff);
+  const minimumBackoffMs = durationToMs(metadata.retryPolicy?.minimumBackoff);
+  const maximumBackoffMs = durationToMs(metadata.retryPolicy?.maximumBackoff);
   return {
     ...(ackDeadlineSeconds && { ackDeadlineMs: ackDeadlineSeconds * 1_000 }),
     ...(messageRetentionMs !== undefined && { messageRetentionMs }),
@@ -81,7 +83,7 @@ function windowsOf({ ackDeadlineSeconds, ...metadata }: Metadata): SubscriptionW
 }
 
 /** Returns undefined for a missing or zero duration, which is how emulators report an unsupported setting. */
-function milliseconds(duration: ProtoDuration | null | undefined): number | undefined {
+function durationToMs(duration: ProtoDuration | null | undefined): number | undefined {
   if (duration === null || duration === undefined) return undefined;
   const value = Number(duration.seconds ?? 0) * 1_000 + Number(duration.nanos ?? 0) / 1_000_000;
   return Number.isFinite(value) && value > 0 ? Math.round(value) : undefined;

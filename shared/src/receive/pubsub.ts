@@ -18,7 +18,7 @@ import { guardedPubsub } from '../google/client.ts';
 import { checkEmulator, checkNode, emulatorOf, textWithAdvice } from '../google/pubsub-start.ts';
 import { drainAndClose } from '../google/pubsub-versions.ts';
 import { pubsubDispatcher } from './pubsub-dispatcher.ts';
-import { codeOfClient, nameOf } from './pubsub-message.ts';
+import { codeOfClient, subscriptionNameOf } from './pubsub-message.ts';
 import { type ReceiveOptions, type ReceiveSettings, resolveSettings } from './pubsub-options.ts';
 
 export type { ReceiveOptions } from './pubsub-options.ts';
@@ -70,7 +70,7 @@ export function receive(subscription: Subscription, handler: Handler, options: R
   });
   const onError = (error: unknown): void =>
     log.error('The subscription reported an error.', {
-      subscription: nameOf(subscription),
+      subscription: subscriptionNameOf(subscription),
       code: codeOfClient(error),
       error: textWithAdvice(error, subscription.pubsub),
     });

@@ -18,7 +18,7 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
   const { rawBody } = request;
   // Checked first, because an unwrapped message may have an attribute named ce-type.
   if (isUnwrapped(headers)) {
-    const wrapped = sameMessageInBody(headers, rawBody);
+    const wrapped = findWrappedPush(headers, rawBody);
     return wrapped === undefined
       ? readUnwrapped(headers, rawBody, nowMs)
       : readEnvelope(wrapped, '', { nowMs });
@@ -30,11 +30,11 @@ export function readPush(request: HttpRequest, nowMs: number): Message {
     if (Object.hasOwn(body, 'message')) return readEnvelope(body, '', { nowMs });
     if (isLegacyEvent(body)) return readLegacyEvent(body, nowMs);
   }
-  throw notFromPubsub(unknownBody(rawBody, body));
+  throw notFromPubsub(describeUnknownBody(rawBody, body));
 }
 
 /** Detects a wrapped push that also has metadata headers, by finding the same message ID in the body. */
-function sameMessageInBody(headers: Headers, rawBody: Uint8Array): Fields | undefined {
+function findWrappedPush(headers: Headers, rawBody: Uint8Array): Fields | undefined {
   const id = headerMessageId(headers);
   if (id === undefined || mediaType(headers) !== 'application/json') return undefined;
   const body = parseAnyJson(rawBody);
@@ -43,7 +43,7 @@ function sameMessageInBody(headers: Headers, rawBody: Uint8Array): Fields | unde
   return messageId === id || message_id === id ? (parseJson(rawBody) as Fields) : undefined;
 }
 
-function unknownBody(rawBody: Uint8Array, body: unknown): string {
+function describeUnknownBody(rawBody: Uint8Array, body: unknown): string {
   const expected =
     'Expected: a Pub/Sub push {"message":{…},"subscription":"…"} or a CloudEvent that contains one.';
   if (rawBody.length === 0) return `The body is empty. ${expected}`;

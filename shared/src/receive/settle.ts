@@ -1,6 +1,6 @@
 /** The only place where an outcome becomes an ack or a nack. */
 import { isOutcome, type Outcome } from '../core/outcome.ts';
-import { refused } from '../core/errors.ts';
+import { optionError } from '../core/errors.ts';
 
 /**
  * Returns whether to ack or nack a message with this outcome. An unconfirmed dead letter is a nack, and so is an
@@ -10,7 +10,7 @@ import { refused } from '../core/errors.ts';
  * const answer = settle(ack()); // 'ack'
  */
 export function settle(outcome: Outcome): 'ack' | 'nack' {
-  if (!isOutcome(outcome)) throw refused('outcome', outcome, 'an outcome, for example ack()');
+  if (!isOutcome(outcome)) throw optionError('outcome', outcome, 'an outcome, for example ack()');
   switch (outcome.kind) {
     case 'ack':
       return isPublished(outcome) ? 'ack' : 'nack';

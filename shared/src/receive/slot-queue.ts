@@ -16,7 +16,7 @@ export function slotQueue<Item>(
 ): SlotQueue<Item> {
   const entries: Readonly<{ item: Item; untilMs: number }>[] = [];
   let cancel: Cancel | undefined;
-  const watch = (): void => {
+  const scheduleEviction = (): void => {
     cancel?.();
     const [oldest] = entries;
     cancel = oldest && clock.after(oldest.untilMs - clock.monotonic(), () => evictDue(clock.monotonic()));
@@ -24,12 +24,12 @@ export function slotQueue<Item>(
   const evictDue = (nowMs: number): void => {
     const due = entries.splice(0, entries.findLastIndex(({ untilMs }) => untilMs <= nowMs) + 1);
     for (const { item } of due) evict(item);
-    watch();
+    scheduleEviction();
   };
   return {
     push(item) {
       entries.push({ item, untilMs: clock.monotonic() + maxWaitMs });
-      if (cancel === undefined) watch();
+      if (cancel === undefined) scheduleEviction();
     },
     shift: () => entries.shift()?.item,
     evictAll: () => evictDue(Infinity),

@@ -8,7 +8,7 @@
  */
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Attributes, Message } from '../core/message.ts';
-import { delivery, readTime } from './envelope.ts';
+import { deliveryFields, readTime } from './envelope.ts';
 import { invalidBody, optionalText } from './fields.ts';
 import type { Headers } from './http-request.ts';
 import { publishTimeOf } from './publish-time.ts';
@@ -16,7 +16,7 @@ import { publishTimeOf } from './publish-time.ts';
 const PREFIX = 'x-goog-pubsub-';
 
 /** Headers of HTTP, of proxies and of Google's front ends. */
-const TRANSPORT: ReadonlySet<string> = new Set(
+const TRANSPORT_HEADERS: ReadonlySet<string> = new Set(
   (
     'accept accept-charset accept-encoding accept-language authorization cache-control connection ' +
     'content-encoding content-length content-type cookie date expect forwarded from function-execution-id host ' +
@@ -24,10 +24,12 @@ const TRANSPORT: ReadonlySet<string> = new Set(
     'transfer-encoding upgrade user-agent via'
   ).split(' '),
 );
-const PLATFORM =
+const PLATFORM_HEADER_PATTERN =
   /^(x-goog-|x-google-|x-forwarded-|x-appengine-|x-serverless-|x-cloud-|x-cloudtasks-|x-envoy-|sec-fetch-|:)/;
 
-const CONTRACT = new Map<string, string>(Object.values(ATTRIBUTE).map((name) => [name.toLowerCase(), name]));
+const ATTRIBUTE_BY_LOWERCASE_NAME = new Map<string, string>(
+  Object.values(ATTRIBUTE).map((name) => [name.toLowerCase(), name]),
+);
 
 export const isUnwrapped = (headers: Headers): boolean =>
   [...headers.keys()].some((name) => name.startsWith(PREFIX));
@@ -36,29 +38,36 @@ export const isUnwrapped = (headers: Headers): boolean =>
 export const headerMessageId = (headers: Headers): string | undefined => headers.get(`${PREFIX}message-id`);
 
 export function readUnwrapped(headers: Headers, rawBody: Uint8Array, nowMs: number): Message {
-  const text = (name: string): string | undefined => optionalText(headers.get(name), `Header ${name}`);
-  const id = text(`${PREFIX}message-id`);
+  const readHeader = (name: string): string | undefined => optionalText(headers.get(name), `Header ${name}`);
+  const id = readHeader(`${PREFIX}message-id`);
   if (id === undefined) throw invalidBody(`Header ${PREFIX}message-id`, 'is missing. Expected: a message ID');
-  const orderingKey = text(`${PREFIX}ordering-key`) ?? text('x-goog-ordering-key');
+  const orderingKey = readHeader(`${PREFIX}ordering-key`) ?? readHeader('x-goog-ordering-key');
   const publishTime = `${PREFIX}publish-time`;
   return {
     id,
     data: Buffer.from(rawBody.buffer, rawBody.byteOffset, rawBody.byteLength),
     attributes: headerAttributes(headers),
-    ...publishTimeOf([readTime(text(publishTime), `Header ${publishTime}`)], nowMs),
-    ...(orderingKey !== undefined && { orderingKey: utf8(orderingKey) }),
-    ...delivery(headers.get(`${PREFIX}delivery-attempt`), text(`${PREFIX}subscription-name`)),
+    ...publishTimeOf([readTime(readHeader(publishTime), `Header ${publishTime}`)], nowMs),
+    ...(orderingKey !== undefined && { orderingKey: decodeUtf8Header(orderingKey) }),
+    ...deliveryFields(headers.get(`${PREFIX}delivery-attempt`), readHeader(`${PREFIX}subscription-name`)),
   };
 }
 
 /** Returns all headers except those of the transport and the platform. */
 export function headerAttributes(headers: Headers): Attributes {
-  const attributes = [...headers].filter(([name]) => !TRANSPORT.has(name) && !PLATFORM.test(name));
-  return Object.fromEntries(attributes.map(([name, value]) => [CONTRACT.get(name) ?? name, utf8(value)]));
+  const attributes = [...headers].filter(
+    ([name]) => !TRANSPORT_HEADERS.has(name) && !PLATFORM_HEADER_PATTERN.test(name),
+  );
+  return Object.fromEntries(
+    attributes.map(([name, value]) => [
+      ATTRIBUTE_BY_LOWERCASE_NAME.get(name) ?? name,
+      decodeUtf8Header(value),
+    ]),
+  );
 }
 
 /** HTTP stacks decode header bytes as Latin-1. If the bytes are valid UTF-8, decode them as UTF-8 instead. */
-function utf8(value: string): string {
+function decodeUtf8Header(value: string): string {
   if (!/[\u0080-\u00ff]/.test(value) || /[\u0100-\uffff]/.test(value)) return value;
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.from(value, 'latin1'));

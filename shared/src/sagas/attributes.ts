@@ -33,11 +33,11 @@ export const SAGA_ATTRIBUTE = {
   causationId: 'causationId',
 } as const;
 
-export type Outcome = 'done' | 'refused' | 'cancelled' | 'undone' | 'missing' | 'withdrawn';
+export type ReplyOutcome = 'done' | 'refused' | 'cancelled' | 'undone' | 'missing' | 'withdrawn';
 export type OperatorAction = 'cancel' | 'retry' | 'settle';
 
 /** Replaces the timer number on a tick that the sweep publishes. */
-export const SWEEP_ARM = 'sweep';
+export const SWEEP_TIMER_NUMBER = 'sweep';
 
 export type Command = Readonly<{
   saga: string;
@@ -50,120 +50,141 @@ export type Command = Readonly<{
   replyTo: string;
 }>;
 
-export type ToOrchestrator = Readonly<{ saga: string; id: string }> &
+export type OrchestratorMessage = Readonly<{ saga: string; id: string }> &
   (
     | Readonly<{ action: 'start'; version?: number }>
-    | Readonly<{ action: Action; step: string; attempt: number; outcome: Outcome; code?: string }>
-    | Readonly<{ action: 'tick'; arm: number | typeof SWEEP_ARM }>
+    | Readonly<{ action: Action; step: string; attempt: number; outcome: ReplyOutcome; code?: string }>
+    | Readonly<{ action: 'tick'; arm: number | typeof SWEEP_TIMER_NUMBER }>
     | Readonly<{ action: OperatorAction }>
   );
 
 const KINDS: readonly string[] = ['begun', 'compensable', 'pivot', 'retriable'] satisfies readonly StepKind[];
 const ACTIONS: readonly string[] = ['do', 'undo', 'withdraw'] satisfies readonly Action[];
-const OPERATOR: readonly string[] = ['cancel', 'retry', 'settle'] satisfies readonly OperatorAction[];
+const OPERATOR_ACTIONS: readonly string[] = ['cancel', 'retry', 'settle'] satisfies readonly OperatorAction[];
 
 const OUTCOMES: Readonly<Record<Action, readonly string[]>> = {
-  do: ['done', 'refused', 'cancelled'] satisfies readonly Outcome[],
-  undo: ['undone', 'refused', 'missing'] satisfies readonly Outcome[],
-  withdraw: ['withdrawn', 'done'] satisfies readonly Outcome[],
+  do: ['done', 'refused', 'cancelled'] satisfies readonly ReplyOutcome[],
+  undo: ['undone', 'refused', 'missing'] satisfies readonly ReplyOutcome[],
+  withdraw: ['withdrawn', 'done'] satisfies readonly ReplyOutcome[],
 };
 
-const SAGA_BYTES = 256;
-const ID_BYTES = 512;
-const STEP_BYTES = 100;
-const REPLY_TO_BYTES = 1_024;
-const CODE_BYTES = 100;
-const TEXT_SHOWN = 60;
+const MAX_SAGA_NAME_BYTES = 256;
+const MAX_ID_BYTES = 512;
+const MAX_STEP_NAME_BYTES = 100;
+const MAX_REPLY_TO_BYTES = 1_024;
+const MAX_CODE_BYTES = 100;
+const MAX_QUOTED_LENGTH = 60;
 
 /** Throws PermanentError `INVALID_ATTRIBUTE` if the message is not a valid command. */
 export function parseCommand({ attributes }: Pick<Message, 'attributes'>): Command {
   const { sagaAction, sagaKind, sagaKnown, replyTo } = SAGA_ATTRIBUTE;
-  const action = oneOf(attributes, sagaAction, ACTIONS) as Action;
-  const known = attributes[sagaKnown];
-  if (known !== undefined && known !== 'true') throw refuse(sagaKnown, known, '"true" or no value');
+  const action = readEnumAttribute(attributes, sagaAction, ACTIONS) as Action;
+  const knownAttribute = attributes[sagaKnown];
+  if (knownAttribute !== undefined && knownAttribute !== 'true')
+    throw invalidAttributeError(sagaKnown, knownAttribute, '"true" or no value');
   return {
     ...parseInstance(attributes),
     ...parseStep(attributes),
     action,
-    kind: oneOf(attributes, sagaKind, KINDS) as StepKind,
-    isKnown: known === 'true',
-    replyTo: textOf(attributes, replyTo, REPLY_TO_BYTES),
+    kind: readEnumAttribute(attributes, sagaKind, KINDS) as StepKind,
+    isKnown: knownAttribute === 'true',
+    replyTo: readTextAttribute(attributes, replyTo, MAX_REPLY_TO_BYTES),
   };
 }
 
 /** Throws PermanentError `INVALID_ATTRIBUTE` for a message that is not for an orchestrator. */
-export function parseForOrchestrator({ attributes }: Pick<Message, 'attributes'>): ToOrchestrator {
+export function parseForOrchestrator({ attributes }: Pick<Message, 'attributes'>): OrchestratorMessage {
   const { sagaAction, sagaVersion, sagaArm, sagaOutcome, sagaCode } = SAGA_ATTRIBUTE;
   const instance = parseInstance(attributes);
-  const action = oneOf(attributes, sagaAction, ['start', 'tick', ...ACTIONS, ...OPERATOR]);
+  const action = readEnumAttribute(attributes, sagaAction, [
+    'start',
+    'tick',
+    ...ACTIONS,
+    ...OPERATOR_ACTIONS,
+  ]);
   if (action === 'start') {
-    const isNamed = attributes[sagaVersion] !== undefined;
-    return { ...instance, action, ...(isNamed && { version: numberOf(attributes, sagaVersion) }) };
+    const hasVersion = attributes[sagaVersion] !== undefined;
+    return {
+      ...instance,
+      action,
+      ...(hasVersion && { version: readIntegerAttribute(attributes, sagaVersion) }),
+    };
   }
   if (action === 'tick') {
-    const isSweep = attributes[sagaArm] === SWEEP_ARM;
-    return { ...instance, action, arm: isSweep ? SWEEP_ARM : numberOf(attributes, sagaArm) };
+    const isSweep = attributes[sagaArm] === SWEEP_TIMER_NUMBER;
+    return {
+      ...instance,
+      action,
+      arm: isSweep ? SWEEP_TIMER_NUMBER : readIntegerAttribute(attributes, sagaArm),
+    };
   }
-  if (OPERATOR.includes(action)) return { ...instance, action: action as OperatorAction };
-  const asked = action as Action;
+  if (OPERATOR_ACTIONS.includes(action)) return { ...instance, action: action as OperatorAction };
+  const commandAction = action as Action;
   return {
     ...instance,
     ...parseStep(attributes),
-    action: asked,
-    outcome: oneOf(attributes, sagaOutcome, OUTCOMES[asked]) as Outcome,
-    ...(attributes[sagaCode] !== undefined && { code: textOf(attributes, sagaCode, CODE_BYTES) }),
+    action: commandAction,
+    outcome: readEnumAttribute(attributes, sagaOutcome, OUTCOMES[commandAction]) as ReplyOutcome,
+    ...(attributes[sagaCode] !== undefined && {
+      code: readTextAttribute(attributes, sagaCode, MAX_CODE_BYTES),
+    }),
   };
 }
 
 /** Throws PermanentError `INVALID_ATTRIBUTE`. */
 export function checkSagaId(id: unknown): asserts id is string {
-  checkText(SAGA_ATTRIBUTE.sagaId, id, ID_BYTES);
+  checkText(SAGA_ATTRIBUTE.sagaId, id, MAX_ID_BYTES);
 }
 
 /** Checks a rejection code. Throws PermanentError `INVALID_ATTRIBUTE`. */
-export function checkCode(code: unknown): asserts code is string {
-  checkText(SAGA_ATTRIBUTE.sagaCode, code, CODE_BYTES);
+export function checkRejectionCode(code: unknown): asserts code is string {
+  checkText(SAGA_ATTRIBUTE.sagaCode, code, MAX_CODE_BYTES);
 }
 
 const parseInstance = (attributes: Attributes): Readonly<{ saga: string; id: string }> => ({
-  saga: textOf(attributes, SAGA_ATTRIBUTE.saga, SAGA_BYTES),
-  id: textOf(attributes, SAGA_ATTRIBUTE.sagaId, ID_BYTES),
+  saga: readTextAttribute(attributes, SAGA_ATTRIBUTE.saga, MAX_SAGA_NAME_BYTES),
+  id: readTextAttribute(attributes, SAGA_ATTRIBUTE.sagaId, MAX_ID_BYTES),
 });
 
 const parseStep = (attributes: Attributes): Readonly<{ step: string; attempt: number }> => ({
-  step: textOf(attributes, SAGA_ATTRIBUTE.sagaStep, STEP_BYTES),
-  attempt: numberOf(attributes, SAGA_ATTRIBUTE.sagaAttempt),
+  step: readTextAttribute(attributes, SAGA_ATTRIBUTE.sagaStep, MAX_STEP_NAME_BYTES),
+  attempt: readIntegerAttribute(attributes, SAGA_ATTRIBUTE.sagaAttempt),
 });
 
-function textOf(attributes: Attributes, name: string, bytes: number): string {
+function readTextAttribute(attributes: Attributes, name: string, maxBytes: number): string {
   const value: unknown = attributes[name];
-  checkText(name, value, bytes);
+  checkText(name, value, maxBytes);
   return value;
 }
 
-function checkText(name: string, value: unknown, bytes: number): asserts value is string {
-  const isRight =
-    typeof value === 'string' && value !== '' && byteLength(value) <= bytes && value.isWellFormed();
-  if (!isRight) throw refuse(name, value, `1 to ${bytes} bytes of well-formed Unicode`);
+function checkText(name: string, value: unknown, maxBytes: number): asserts value is string {
+  const isValid =
+    typeof value === 'string' && value !== '' && byteLength(value) <= maxBytes && value.isWellFormed();
+  if (!isValid) throw invalidAttributeError(name, value, `1 to ${maxBytes} bytes of well-formed Unicode`);
 }
 
-function numberOf(attributes: Attributes, name: string): number {
+function readIntegerAttribute(attributes: Attributes, name: string): number {
   const value = attributes[name];
   if (value === undefined || !/^[1-9][0-9]{0,14}$/.test(value))
-    throw refuse(name, value, 'an integer of 1 or more, in digits only');
+    throw invalidAttributeError(name, value, 'an integer of 1 or more, in digits only');
   return Number(value);
 }
 
-function oneOf(attributes: Attributes, name: string, accepted: readonly string[]): string {
+function readEnumAttribute(attributes: Attributes, name: string, accepted: readonly string[]): string {
   const value = attributes[name];
   if (value === undefined || !accepted.includes(value))
-    throw refuse(name, value, `one of ${accepted.join(', ')}`);
+    throw invalidAttributeError(name, value, `one of ${accepted.join(', ')}`);
   return value;
 }
 
-function refuse(name: string, value: unknown, accepted: string): PermanentError {
-  const cut =
-    typeof value === 'string' && value.length > TEXT_SHOWN ? `${value.slice(0, TEXT_SHOWN)}…` : value;
-  const shown = typeof value === 'string' ? JSON.stringify(cut) : `of type ${typeof value}`;
-  return new PermanentError('INVALID_ATTRIBUTE', `Attribute ${name} is ${shown}. Expected: ${accepted}.`);
+function invalidAttributeError(name: string, value: unknown, accepted: string): PermanentError {
+  const truncated =
+    typeof value === 'string' && value.length > MAX_QUOTED_LENGTH
+      ? `${value.slice(0, MAX_QUOTED_LENGTH)}…`
+      : value;
+  const description = typeof value === 'string' ? JSON.stringify(truncated) : `of type ${typeof value}`;
+  return new PermanentError(
+    'INVALID_ATTRIBUTE',
+    `Attribute ${name} is ${description}. Expected: ${accepted}.`,
+  );
 }

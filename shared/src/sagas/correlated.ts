@@ -51,7 +51,7 @@ export type Correlation = Readonly<{
    */
   step(name: string): Promise<Part>;
   /** Marks the action as ended when this transaction commits. */
-  end(how: TraceEnd): void;
+  end(ending: TraceEnd): void;
 }>;
 
 /** An inbox handler that takes part in a choreography. */
@@ -92,51 +92,51 @@ export function correlated<Tx>(
     async (message, context) => {
       const { transaction, consumer } = context;
       const dedupId = dedupIdOf(message, context);
-      const id = message.attributes[SAGA_ATTRIBUTE.correlationId] ?? fitting(dedupId);
-      const cause = message.attributes[SAGA_ATTRIBUTE.causationId];
-      const isFirst = cause === undefined && !(await traces.isKnownIn(transaction, id));
+      const id = message.attributes[SAGA_ATTRIBUTE.correlationId] ?? fitAttributeValue(dedupId);
+      const causationId = message.attributes[SAGA_ATTRIBUTE.causationId];
+      const isFirstMessage = causationId === undefined && !(await traces.isKnownIn(transaction, id));
       let end: TraceEnd | undefined;
 
       const step = async (name: string): Promise<Part> => {
-        const own = required(port(['readIn', 'writeIn'], 'step records'));
-        own('records', records);
+        const checkStepRecords = required(port(['readIn', 'writeIn'], 'step records'));
+        checkStepRecords('records', records);
         const ref = { consumer, saga: 'choreography', id, step: name };
-        const found = await records?.readIn(transaction, ref);
-        const mark = (state: StepRecord['state']) => (): void =>
+        const storedRecord = await records?.readIn(transaction, ref);
+        const stateWriter = (state: StepRecord['state']) => (): void =>
           records?.writeIn(transaction, { ref, state, reply: '' });
         return {
-          state: stateOf(found),
-          done: mark('done'),
-          cancelled: mark('cancelled'),
-          undone: mark('undone'),
+          state: stateOf(storedRecord),
+          done: stateWriter('done'),
+          cancelled: stateWriter('cancelled'),
+          undone: stateWriter('undone'),
         };
       };
       const correlation: Correlation = {
         id,
         step,
-        end(how) {
-          oneOf('completed', 'compensated')('how', how);
-          end = how;
+        end(ending) {
+          oneOf('completed', 'compensated')('how', ending);
+          end = ending;
         },
       };
       const outcome = await handler(message, { ...context, correlation });
       if (outcome.kind !== 'ack') return outcome;
 
       const { publish = [], reason } = outcome;
-      if (isFirst) traces.beginIn(transaction, id);
+      if (isFirstMessage) traces.beginIn(transaction, id);
       if (end !== undefined) traces.endIn(transaction, id, end);
       traces.writeIn(transaction, {
         correlationId: id,
         consumer,
         dedupId,
-        ...(cause !== undefined && { causationId: cause }),
+        ...(causationId !== undefined && { causationId }),
         outcome: reason,
         sent: publish.map(({ topic }) => topic),
         atMs: 'commit',
       });
       return ack(
         reason,
-        publish.map((outgoing) => named(outgoing, id, fitting(dedupId))),
+        publish.map((outgoing) => withCorrelation(outgoing, id, fitAttributeValue(dedupId))),
       );
     };
   return (handler) => {
@@ -151,15 +151,15 @@ function stateOf(record: StepRecord | undefined): Part['state'] {
 }
 
 /** Attributes that the handler has set take precedence. */
-const named = (outgoing: OutgoingMessage, id: string, cause: string): OutgoingMessage => ({
+const withCorrelation = (outgoing: OutgoingMessage, id: string, causationId: string): OutgoingMessage => ({
   ...outgoing,
   attributes: {
     [SAGA_ATTRIBUTE.correlationId]: id,
-    [SAGA_ATTRIBUTE.causationId]: cause,
+    [SAGA_ATTRIBUTE.causationId]: causationId,
     ...outgoing.attributes,
   },
 });
 
 /** Hashes an identity that is too long for an attribute value. */
-const fitting = (text: string): string =>
+const fitAttributeValue = (text: string): string =>
   byteLength(text) <= LIMITS.attributeValueBytes ? text : hashOf(ATTRIBUTE.dedupId, text);

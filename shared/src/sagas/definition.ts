@@ -5,9 +5,9 @@
  * each method returns a new definition.
  */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused, refusedAs } from '../core/errors.ts';
+import { optionError, describedOptionError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
-import { callable, checkOptions, durationFrom, isObject, required, text, whole } from '../core/options.ts';
+import { callable, checkOptions, durationFrom, isObject, required, text, integer } from '../core/options.ts';
 import type { StepKind, StepPlan } from './instance.ts';
 import { sagaJsonOf } from './json.ts';
 import { startMessage } from './messages.ts';
@@ -128,11 +128,11 @@ export type CompensableStage<Start, Data> = Saga<Start> & OpenStage<Start, Data>
 export type RetriableStage<Start, Data> = Saga<Start> & RetriableSteps<Start, Data>;
 
 /** Firestore reserves field names that begin and end with two underscores. */
-export const NAME = /^(?!__)[A-Za-z0-9._-]{1,100}$/;
+export const NAME_PATTERN = /^(?!__)[A-Za-z0-9._-]{1,100}$/;
 const MAX_STEPS = 64;
-const MAX_GROUP = 10;
+const MAX_GROUP_SIZE = 10;
 /** Deadlines and reply timeouts must fit one Cloud Task: https://cloud.google.com/tasks/docs/quotas */
-const upTo28Days = durationFrom('1ms', '28d');
+const checkDurationUpTo28Days = durationFrom('1ms', '28d');
 const DEFAULT_TIMEOUT = '1m';
 const DEFAULT_ATTEMPTS = 3;
 
@@ -151,10 +151,10 @@ const DEFAULT_ATTEMPTS = 3;
  */
 export function defineSaga<Data>(name: string, options: SagaOptions): OpenStage<Data, Data> {
   checkName('name', name);
-  checkOptions<SagaOptions>(options, { version: required(whole(1)), deadline: upTo28Days });
+  checkOptions<SagaOptions>(options, { version: required(integer(1)), deadline: checkDurationUpTo28Days });
   const deadlineMs =
     options.deadline === undefined ? undefined : toMilliseconds(options.deadline, 'deadline');
-  return stage({ name, version: options.version, deadlineMs, plan: [], functions: {} });
+  return createBuilder({ name, version: options.version, deadlineMs, plan: [], functions: {} });
 }
 
 type AnyStep = StepFunctions & Readonly<{ topic: string; replyTimeout?: Duration; maxAttempts?: number }>;
@@ -164,16 +164,16 @@ type Kind = Exclude<StepKind, 'begun'>;
  * Every method exists at run time, so JavaScript callers get a clear error. The types expose only the methods that may
  * follow.
  */
-function stage<Start, Data>(definition: SagaDefinition): CompensableStage<Start, Data> {
-  const then = <Next>(kind: Kind, steps: Readonly<Record<string, unknown>>) =>
-    stage<Start, Next>(withGroup(definition, kind, steps));
+function createBuilder<Start, Data>(definition: SagaDefinition): CompensableStage<Start, Data> {
+  const addSteps = <Next>(kind: Kind, steps: Readonly<Record<string, unknown>>) =>
+    createBuilder<Start, Next>(appendGroup(definition, kind, steps));
   return {
     ...definition,
-    compensable: (name, step) => then('compensable', { [named(name)]: step }),
-    compensableGroup: (steps) => then('compensable', grouped(steps)),
-    pivot: (name, step) => then('pivot', { [named(name)]: step }),
-    retriable: (name, step) => then('retriable', { [named(name)]: step }),
-    retriableGroup: (steps) => then('retriable', grouped(steps)),
+    compensable: (name, step) => addSteps('compensable', { [validStepName(name)]: step }),
+    compensableGroup: (steps) => addSteps('compensable', validStepGroup(steps)),
+    pivot: (name, step) => addSteps('pivot', { [validStepName(name)]: step }),
+    retriable: (name, step) => addSteps('retriable', { [validStepName(name)]: step }),
+    retriableGroup: (steps) => addSteps('retriable', validStepGroup(steps)),
     start: (id, data, options) => {
       checkOptions<StartOptions>(options, { topic: required(text) });
       const body = sagaJsonOf('data', data);
@@ -183,51 +183,65 @@ function stage<Start, Data>(definition: SagaDefinition): CompensableStage<Start,
   };
 }
 
-function withGroup(
+function appendGroup(
   definition: SagaDefinition,
   kind: Kind,
   steps: Readonly<Record<string, unknown>>,
 ): SagaDefinition {
   const { plan, functions } = definition;
   const group = (plan.at(-1)?.group ?? -1) + 1;
-  checkPlace(definition, kind, Object.keys(steps)[0] ?? '');
-  const added = Object.entries(steps).map(([name, step]) => {
-    if (Object.hasOwn(functions, name)) throw refused('name', name, 'a name that no other step has');
+  checkStepOrder(definition, kind, Object.keys(steps)[0] ?? '');
+  const newSteps = Object.entries(steps).map(([name, step]) => {
+    if (Object.hasOwn(functions, name)) throw optionError('name', name, 'a name that no other step has');
     checkStep(name, kind, step);
     return planOf(name, kind, step as AnyStep, group);
   });
-  if (plan.length + added.length > MAX_STEPS)
-    throw refused('steps', plan.length + added.length, `at most ${MAX_STEPS}`);
-  return { ...definition, plan: [...plan, ...added], functions: { ...functions, ...functionsOf(steps) } };
+  if (plan.length + newSteps.length > MAX_STEPS)
+    throw optionError('steps', plan.length + newSteps.length, `at most ${MAX_STEPS}`);
+  return { ...definition, plan: [...plan, ...newSteps], functions: { ...functions, ...functionsOf(steps) } };
 }
 
-function checkPlace({ plan }: SagaDefinition, kind: Kind, name: string): void {
-  const last = plan.at(-1);
-  const isLate = last?.kind === 'retriable' || last?.kind === 'pivot';
-  if (last === undefined || !isLate || kind === 'retriable') return;
-  throw refusedAs(
+function checkStepOrder({ plan }: SagaDefinition, kind: Kind, name: string): void {
+  const lastStep = plan.at(-1);
+  const isAfterPivot = lastStep?.kind === 'retriable' || lastStep?.kind === 'pivot';
+  if (lastStep === undefined || !isAfterPivot || kind === 'retriable') return;
+  throw describedOptionError(
     name,
-    `a ${kind} step after ${last.kind} step "${last.name}"`,
+    `a ${kind} step after ${lastStep.kind} step "${lastStep.name}"`,
     'compensable steps first, then at most one pivot, then retriable steps',
   );
 }
 
-const COMMON = { topic: required(text), replied: callable, replyTimeout: upTo28Days };
+const COMMON_STEP_SHAPE = { topic: required(text), replied: callable, replyTimeout: checkDurationUpTo28Days };
 
 function checkStep(name: string, kind: Kind, step: unknown): void {
-  const action = required(callable);
+  const requiredFunction = required(callable);
   isObject(name, step);
   if (kind === 'pivot') {
-    checkOptions<PivotStep<unknown>>(step, { ...COMMON, do: action, maxAttempts: whole(1) }, name);
+    checkOptions<PivotStep<unknown>>(
+      step,
+      { ...COMMON_STEP_SHAPE, do: requiredFunction, maxAttempts: integer(1) },
+      name,
+    );
   } else if (kind === 'retriable') {
-    checkOptions<RetriableStep<unknown>>(step, { ...COMMON, do: action, when: callable }, name);
+    checkOptions<RetriableStep<unknown>>(
+      step,
+      { ...COMMON_STEP_SHAPE, do: requiredFunction, when: callable },
+      name,
+    );
   } else {
-    const shape = { ...COMMON, do: callable, undo: action, maxAttempts: whole(1), when: callable };
+    const shape = {
+      ...COMMON_STEP_SHAPE,
+      do: callable,
+      undo: requiredFunction,
+      maxAttempts: integer(1),
+      when: callable,
+    };
     checkOptions<CompensableStep<unknown>>(step, shape, name);
     const { do: run, when, replied } = step as CompensableStep<unknown>;
-    const extra = when === undefined ? replied : when;
-    if (run === undefined && extra !== undefined)
-      throw refused(`${name}.do`, run, 'a function, because the step has "when" or "replied"');
+    const hookRequiringDo = when === undefined ? replied : when;
+    if (run === undefined && hookRequiringDo !== undefined)
+      throw optionError(`${name}.do`, run, 'a function, because the step has "when" or "replied"');
   }
 }
 
@@ -243,25 +257,25 @@ const planOf = (name: string, kind: Kind, step: AnyStep, group: number): StepPla
 const functionsOf = (steps: Readonly<Record<string, unknown>>): Record<string, StepFunctions> =>
   Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, step as StepFunctions]));
 
-function grouped(steps: unknown): Readonly<Record<string, unknown>> {
+function validStepGroup(steps: unknown): Readonly<Record<string, unknown>> {
   if (typeof steps !== 'object' || steps === null || Array.isArray(steps))
-    throw refused('steps', steps, 'an object that maps names to steps');
+    throw optionError('steps', steps, 'an object that maps names to steps');
   const names = Object.keys(steps);
-  if (names.length < 2 || names.length > MAX_GROUP)
-    throw refused('steps', names.length, `2 to ${MAX_GROUP} steps in a group`);
-  for (const name of names) named(name);
+  if (names.length < 2 || names.length > MAX_GROUP_SIZE)
+    throw optionError('steps', names.length, `2 to ${MAX_GROUP_SIZE} steps in a group`);
+  for (const name of names) validStepName(name);
   return steps as Readonly<Record<string, unknown>>;
 }
 
 /** Validates a step name and returns it. */
-function named(name: unknown): string {
+function validStepName(name: unknown): string {
   checkName('name', name);
   return name;
 }
 
 function checkName(path: string, name: unknown): asserts name is string {
-  if (typeof name !== 'string' || !NAME.test(name))
-    throw refused(
+  if (typeof name !== 'string' || !NAME_PATTERN.test(name))
+    throw optionError(
       path,
       name,
       '1 to 100 characters from A-Z a-z 0-9 . _ -, not starting with two underscores',

@@ -2,7 +2,7 @@
  * A mutable copy of an instance, used while one event is applied. It collects step changes and outgoing commands. If
  * the event fails partway, the draft is discarded.
  */
-import { cutText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/cut-text.ts';
 import { textOf } from '../core/errors.ts';
 import { warnOfChange } from '../core/lenient-json.ts';
 import { byteLength } from '../core/message.ts';
@@ -10,14 +10,14 @@ import type { SagaDefinition } from './definition.ts';
 import {
   type Action,
   type Instance,
-  openAction,
+  awaitedActionOf,
   stepOf,
   type StepPlan,
   type StepState,
   type StepStatus,
 } from './instance.ts';
-import { sagaJsonOf, valueOf } from './json.ts';
-import type { Sending } from './messages.ts';
+import { sagaJsonOf, parseSagaJson } from './json.ts';
+import type { OutgoingCommand } from './messages.ts';
 import { BODY_NOT_STORED, checkBytes, MAX_COMMAND_BYTES, MAX_COMMIT_BYTES, MAX_TEXT_BYTES } from './size.ts';
 
 export type Draft = {
@@ -29,20 +29,20 @@ export type Draft = {
   state: Instance['state'];
   data: string;
   reason?: string;
-  readonly commands: Sending[];
+  readonly commands: OutgoingCommand[];
   /** An operator is ending the saga. A `do` or `undo` function that throws parks its step instead of failing the event. */
   readonly isForced: boolean;
 };
 
-export function draftOf(
+export function createDraft(
   definition: SagaDefinition,
   instance: Instance,
   nowMs: number,
   isForced: boolean,
 ): Draft {
   const { plan, steps, state, data, reason } = instance;
-  const kept = { plan, state, data, ...(reason !== undefined && { reason }) };
-  return { definition, nowMs, ...kept, steps: { ...steps }, commands: [], isForced };
+  const copiedFields = { plan, state, data, ...(reason !== undefined && { reason }) };
+  return { definition, nowMs, ...copiedFields, steps: { ...steps }, commands: [], isForced };
 }
 
 export const statusOf = ({ steps }: Pick<Draft, 'steps'>, name: string): StepStatus =>
@@ -56,33 +56,40 @@ export function groupsOf(plan: Instance['plan']): readonly (readonly StepPlan[])
 }
 
 /** Calls one of a step's functions and lets its errors through. */
-export function call(
+export function callStepFunction(
   { definition, data }: Draft,
   name: string,
-  what: 'do' | 'undo' | 'when' | 'replied',
+  functionName: 'do' | 'undo' | 'when' | 'replied',
   reply?: string,
 ): unknown {
-  const run = definition.functions[name]?.[what];
-  if (run === undefined)
+  const stepFunction = definition.functions[name]?.[functionName];
+  if (stepFunction === undefined)
     throw new Error(
-      `Step ${name} has no "${what}" function in version ${definition.version}. Restore it, and use a new version for changed steps.`,
+      `Step ${name} has no "${functionName}" function in version ${definition.version}. Restore it, and use a new version for changed steps.`,
     );
-  const answer: unknown = withIntegers(`the "${what}" function of step ${name}`, run, data, reply);
-  if (answer instanceof Promise) {
+  const result: unknown = callWithBigintFallback(
+    `the "${functionName}" function of step ${name}`,
+    stepFunction,
+    data,
+    reply,
+  );
+  if (result instanceof Promise) {
     // An unhandled rejection would end the process, and the promise would be serialized as `{}`.
-    answer.catch(() => undefined);
-    throw new Error(`The "${what}" function of step ${name} returned a promise. It must be synchronous.`);
+    result.catch(() => undefined);
+    throw new Error(
+      `The "${functionName}" function of step ${name} returned a promise. It must be synchronous.`,
+    );
   }
-  return answer;
+  return result;
 }
 
 /**
  * Arithmetic on a bigint throws a TypeError, so a function that calculates with a large integer, such as a time in
  * nanoseconds, is called again with numbers. That is safe because the function is pure.
  */
-function withIntegers(
-  which: string,
-  run: (data: unknown, reply: unknown) => unknown,
+function callWithBigintFallback(
+  description: string,
+  stepFunction: (data: unknown, reply: unknown) => unknown,
   data: string,
   reply: string | undefined,
 ): unknown {
@@ -92,33 +99,36 @@ function withIntegers(
     return BigInt(digits);
   };
   try {
-    return run(valueOf(data, toBigint), valueOf(reply, toBigint));
+    return stepFunction(parseSagaJson(data, toBigint), parseSagaJson(reply, toBigint));
   } catch (error) {
     if (!hasBigint || !(error instanceof TypeError)) throw error;
-    const answer = run(valueOf(data, Number), valueOf(reply, Number));
+    const result = stepFunction(parseSagaJson(data, Number), parseSagaJson(reply, Number));
     warnOfChange(
-      `${which} failed on a bigint, so it received rounded numbers. Convert the bigint with Number()`,
+      `${description} failed on a bigint, so it received rounded numbers. Convert the bigint with Number()`,
     );
-    return answer;
+    return result;
   }
 }
 
-const bodyOf = (draft: Draft, name: string, action: Action): string =>
+const buildCommandBody = (draft: Draft, name: string, action: Action): string =>
   action === 'withdraw'
     ? ''
-    : sagaJsonOf(`${action} of ${name}`, call(draft, name, action, stepOf(draft.steps, name).reply));
+    : sagaJsonOf(
+        `${action} of ${name}`,
+        callStepFunction(draft, name, action, stepOf(draft.steps, name).reply),
+      );
 
 /**
  * Sends the first command of an action. The body is stored, so a resend is identical even if the saga's data changes.
  */
-export function send(draft: Draft, plan: StepPlan, action: Action): void {
+export function sendCommand(draft: Draft, plan: StepPlan, action: Action): void {
   const { name, timeoutMs } = plan;
   const { status, reply } = stepOf(draft.steps, name);
   const isKnown = status === 'done';
-  const body = draft.isForced ? BODY_NOT_STORED : bodyOf(draft, name, action);
-  const statusAfter = { do: 'doing', undo: 'undoing', withdraw: 'withdrawing' } as const;
+  const body = draft.isForced ? BODY_NOT_STORED : buildCommandBody(draft, name, action);
+  const statusByAction = { do: 'doing', undo: 'undoing', withdraw: 'withdrawing' } as const;
   draft.steps[name] = {
-    status: statusAfter[action],
+    status: statusByAction[action],
     attempt: 1,
     body,
     sentAtMs: 'commit',
@@ -126,23 +136,23 @@ export function send(draft: Draft, plan: StepPlan, action: Action): void {
     ...(action === 'undo' && isKnown && { known: true }),
     ...(reply !== undefined && { reply }),
   };
-  command(draft, plan, action);
+  queueCommand(draft, plan, action);
 }
 
 /** The longest wait between two attempts, unless the step's own timeout is longer. */
-const LONGEST_WAIT_MS = 600_000;
+const MAX_RESEND_WAIT_MS = 600_000;
 /** A step that cannot be aborted is parked after this many unanswered attempts. */
-const QUIET_ATTEMPTS = 10;
+const ATTEMPTS_BEFORE_PARKING = 10;
 
 /** Resends the step's unanswered command. */
-export function resend(draft: Draft, plan: StepPlan): void {
+export function resendCommand(draft: Draft, plan: StepPlan): void {
   const { name, timeoutMs, kind } = plan;
   const step = stepOf(draft.steps, name);
-  const action = openAction(step);
+  const action = awaitedActionOf(step);
   if (action === undefined) return;
   const attempt = step.attempt + 1;
-  const waitMs = Math.min((step.waitMs ?? timeoutMs) * 2, Math.max(LONGEST_WAIT_MS, timeoutMs));
-  const isUnanswered = attempt > QUIET_ATTEMPTS && (action !== 'do' || kind === 'retriable');
+  const waitMs = Math.min((step.waitMs ?? timeoutMs) * 2, Math.max(MAX_RESEND_WAIT_MS, timeoutMs));
+  const isUnanswered = attempt > ATTEMPTS_BEFORE_PARKING && (action !== 'do' || kind === 'retriable');
   const { problem = isUnanswered ? 'UNANSWERED' : undefined } = step;
   draft.steps[name] = {
     ...step,
@@ -151,24 +161,24 @@ export function resend(draft: Draft, plan: StepPlan): void {
     sentAtMs: 'commit',
     ...(problem !== undefined && { problem }),
   };
-  command(draft, plan, action);
+  queueCommand(draft, plan, action);
 }
 
 const NOT_SENT = 'NOT_SENT';
 
 /** A command that cannot be sent parks its step. The step stays open, so an operator can cancel the saga or settle it. */
-function command(draft: Draft, { name, topic, kind }: StepPlan, action: Action): void {
+function queueCommand(draft: Draft, { name, topic, kind }: StepPlan, action: Action): void {
   const { problem, ...step } = stepOf(draft.steps, name);
   let { body = '' } = step;
   try {
-    if (body === BODY_NOT_STORED) body = bodyOf(draft, name, action);
-    checkRoom(draft, body);
+    if (body === BODY_NOT_STORED) body = buildCommandBody(draft, name, action);
+    checkCommandSize(draft, body);
   } catch (error) {
-    noteProblem(draft, name, cutText(`${NOT_SENT} ${textOf(error)}`, MAX_TEXT_BYTES));
+    parkStep(draft, name, truncateText(`${NOT_SENT} ${textOf(error)}`, MAX_TEXT_BYTES));
     return;
   }
-  const remains = problem !== undefined && !problem.startsWith(NOT_SENT);
-  draft.steps[name] = { ...step, body, ...(remains && { problem }) };
+  const keepsProblem = problem !== undefined && !problem.startsWith(NOT_SENT);
+  draft.steps[name] = { ...step, body, ...(keepsProblem && { problem }) };
   draft.commands.push({
     step: name,
     topic,
@@ -180,17 +190,17 @@ function command(draft: Draft, { name, topic, kind }: StepPlan, action: Action):
   });
 }
 
-function checkRoom({ commands }: Draft, body: string): void {
-  const used = commands.reduce((sum, other) => sum + byteLength(other.body), 0);
-  checkBytes('The command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - used));
+function checkCommandSize({ commands }: Draft, body: string): void {
+  const usedBytes = commands.reduce((sum, queued) => sum + byteLength(queued.body), 0);
+  checkBytes('The command', body, Math.min(MAX_COMMAND_BYTES, MAX_COMMIT_BYTES - usedBytes));
 }
 
 /** Gives the step a status in which it no longer waits for a reply. */
 export function closeStep(draft: Draft, name: string, status: StepStatus, reply?: string): void {
-  const { attempt, reply: before = reply } = stepOf(draft.steps, name);
-  draft.steps[name] = { status, attempt, ...(before !== undefined && { reply: before }) };
+  const { attempt, reply: storedReply = reply } = stepOf(draft.steps, name);
+  draft.steps[name] = { status, attempt, ...(storedReply !== undefined && { reply: storedReply }) };
 }
 
-export function noteProblem(draft: Draft, name: string, problem: string): void {
+export function parkStep(draft: Draft, name: string, problem: string): void {
   draft.steps[name] = { ...stepOf(draft.steps, name), problem };
 }

@@ -129,19 +129,20 @@ export const isEnded = ({ state }: Pick<Instance, 'state'>): boolean =>
 export const stepOf = (steps: Instance['steps'], name: string): StepState =>
   (Object.hasOwn(steps, name) ? steps[name] : undefined) ?? { status: 'idle', attempt: 0 };
 
-const OPEN: Readonly<Partial<Record<StepStatus, Action>>> = {
+const AWAITED_ACTION_BY_STATUS: Readonly<Partial<Record<StepStatus, Action>>> = {
   doing: 'do',
   withdrawing: 'withdraw',
   undoing: 'undo',
 };
 
 /** Returns the action whose reply the step is waiting for, if any. */
-export const openAction = ({ status }: Pick<StepState, 'status'>): Action | undefined => OPEN[status];
+export const awaitedActionOf = ({ status }: Pick<StepState, 'status'>): Action | undefined =>
+  AWAITED_ACTION_BY_STATUS[status];
 
-type Planned = Pick<Instance, 'plan' | 'steps'>;
+type PlanAndSteps = Pick<Instance, 'plan' | 'steps'>;
 
 /** Whether the saga is past its point of no return: the pivot is done, or a retriable step was sent. */
-export const isDecided = ({ plan, steps }: Planned): boolean =>
+export const isPastPointOfNoReturn = ({ plan, steps }: PlanAndSteps): boolean =>
   plan.some(({ name, kind }) => {
     const { status } = stepOf(steps, name);
     if (kind === 'pivot') return status === 'done';
@@ -149,7 +150,7 @@ export const isDecided = ({ plan, steps }: Planned): boolean =>
   });
 
 /** Replaces each `commit` placeholder with the commit time. */
-export const asCommitted = (instance: Instance, atMs: number): Instance => ({
+export const withCommitTime = (instance: Instance, atMs: number): Instance => ({
   ...instance,
   steps: Object.fromEntries(
     Object.entries(instance.steps).map(([name, step]) => [
@@ -166,14 +167,14 @@ export function problemsOf({
   state,
 }: Pick<Instance, 'failure' | 'steps' | 'state'>): readonly string[] {
   if (isEnded({ state })) return [];
-  const own = Object.entries(steps).flatMap(([name, { problem }]) =>
+  const stepProblems = Object.entries(steps).flatMap(([name, { problem }]) =>
     problem === undefined ? [] : [`${name}: ${problem}`],
   );
-  return failure === undefined ? own : [failure.text, ...own];
+  return failure === undefined ? stepProblems : [failure.text, ...stepProblems];
 }
 
 export const isParked = (instance: Instance): boolean => problemsOf(instance).length > 0;
 
 /** Returns when a step's command is due to be resent. `nowMs` substitutes for a commit time that is not known yet. */
-export const dueMs = ({ sentAtMs, waitMs = 0 }: StepState, nowMs: number): number =>
+export const resendDueMs = ({ sentAtMs, waitMs = 0 }: StepState, nowMs: number): number =>
   (typeof sentAtMs === 'number' ? sentAtMs : nowMs) + waitMs;

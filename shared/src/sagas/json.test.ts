@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { driver } from '../fixtures/saga-driver.ts';
 import { defineSaga } from './definition.ts';
-import { jsonText, printableValueOf } from './json.ts';
+import { readJsonText, parsePrintableJson } from './json.ts';
 import { parseSettle } from './operations.ts';
 
 type Reply = Readonly<{ id: bigint; nanos: number }>;
@@ -14,7 +14,7 @@ function nextCommand(reply: string, replied: (data: unknown, reply: Reply) => un
     .retriable('ship', { topic: 'shipping', do: (data) => data });
   const play = driver(saga);
   play.start();
-  return play.reply('charge', 'done', 'do', jsonText({ data: Buffer.from(reply) })).commands[0]?.body;
+  return play.reply('charge', 'done', 'do', readJsonText({ data: Buffer.from(reply) })).commands[0]?.body;
 }
 
 test('a 64-bit integer in a reply keeps its exact digits in the next command and when printed', () => {
@@ -27,7 +27,7 @@ test('a 64-bit integer in a reply keeps its exact digits in the next command and
     nextCommand(reply, (_data, { id }) => [id, NaN]),
     '[9007199254740993,null]',
   );
-  assert.equal(JSON.stringify(printableValueOf(reply)), reply);
+  assert.equal(JSON.stringify(parsePrintableJson(reply)), reply);
 });
 
 test('a step function that does arithmetic on a large integer receives a number instead of a bigint', () => {

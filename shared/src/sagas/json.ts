@@ -8,33 +8,33 @@ import type { Message } from '../core/message.ts';
 import { encodeJson, JsonError, parseJson, rawJson, readJson } from '../input/json.ts';
 
 /** Throws PermanentError `INVALID_DATA` for a value that JSON would change, such as a Map or NaN. A bigint becomes digits. */
-export const jsonOf = (what: string, value: unknown): string =>
-  orInvalid(() => encodeJson(value, what, () => true));
+export const jsonOf = (description: string, value: unknown): string =>
+  rethrowAsInvalidData(() => encodeJson(value, description, () => true));
 
 /** A smaller bigint would be read back as a number. */
-const isLarge = (value: bigint): boolean => !Number.isSafeInteger(Number(value));
+const isUnsafeInteger = (value: bigint): boolean => !Number.isSafeInteger(Number(value));
 
 /** Encodes a saga's data, command or reply. Throws PermanentError `INVALID_DATA` if it has no JSON text or nests too deeply. */
-export const sagaJsonOf = (what: string, value: unknown): string =>
-  orInvalid(() => encodeLeniently(value, what, isLarge));
+export const sagaJsonOf = (description: string, value: unknown): string =>
+  rethrowAsInvalidData(() => encodeLeniently(value, description, isUnsafeInteger));
 
 /** Returns a message's data as JSON text, or '' if there is none. Throws PermanentError `INVALID_DATA`. */
-export function jsonText({ data }: Pick<Message, 'data'>, what = 'the data'): string {
+export function readJsonText({ data }: Pick<Message, 'data'>, description = 'the data'): string {
   if (data.length === 0) return '';
-  orInvalid(() => readJson(data, what, JSON.parse));
+  rethrowAsInvalidData(() => readJson(data, description, JSON.parse));
   return new TextDecoder().decode(data);
 }
 
 /** Returns undefined for an empty string. `onLargeInteger` converts the digits of an integer that a number would round. */
-export const valueOf = (
+export const parseSagaJson = (
   text: string | undefined,
   onLargeInteger: (digits: string) => unknown = BigInt,
 ): unknown => (text === undefined || text === '' ? undefined : parseJson(text, onLargeInteger));
 
-/** Like `valueOf`, but `JSON.stringify` can write the result. */
-export const printableValueOf = (text: string): unknown => valueOf(text, rawJson);
+/** Like `parseSagaJson`, but `JSON.stringify` can write the result. */
+export const parsePrintableJson = (text: string): unknown => parseSagaJson(text, rawJson);
 
-function orInvalid<Result>(convert: () => Result): Result {
+function rethrowAsInvalidData<Result>(convert: () => Result): Result {
   try {
     return convert();
   } catch (cause) {

@@ -11,16 +11,16 @@ import {
   checkSagaId,
   type Command,
   type OperatorAction,
-  type Outcome,
+  type ReplyOutcome,
   SAGA_ATTRIBUTE as NAME,
-  SWEEP_ARM,
+  SWEEP_TIMER_NUMBER,
 } from './attributes.ts';
 import type { Action, SagaRef, StepKind } from './instance.ts';
 
-type Of = Readonly<{ saga: string; id: string }>;
+type SagaIdentity = Readonly<{ saga: string; id: string }>;
 
 /** A command that the orchestrator is about to send. */
-export type Sending = Readonly<{
+export type OutgoingCommand = Readonly<{
   step: string;
   topic: string;
   action: Action;
@@ -34,11 +34,11 @@ export type Sending = Readonly<{
 /** Throws PermanentError `INVALID_ATTRIBUTE` for an ID that is not 1 to 512 bytes. */
 export function startMessage(
   topic: string,
-  { saga, id, version, body }: Of & Readonly<{ version: number; body: string }>,
+  { saga, id, version, body }: SagaIdentity & Readonly<{ version: number; body: string }>,
 ): OutgoingMessage {
   checkSagaId(id);
-  return message(topic, body, {
-    ...common({ saga, id }, 'start', undefined),
+  return buildMessage(topic, body, {
+    ...commonAttributes({ saga, id }, 'start', undefined),
     [NAME.sagaVersion]: String(version),
     [ATTRIBUTE.dedupId]: hashOf('saga start', saga, id),
   });
@@ -46,13 +46,13 @@ export function startMessage(
 
 export function commandMessage(
   { saga, id }: SagaRef,
-  { step, topic, action, attempt, kind, isKnown, body }: Sending,
+  { step, topic, action, attempt, kind, isKnown, body }: OutgoingCommand,
   replyTo: string,
-  cause: string | undefined,
+  causationId: string | undefined,
 ): OutgoingMessage {
-  return message(topic, body, {
-    ...common({ saga, id }, action, cause),
-    ...ofStep(step, attempt),
+  return buildMessage(topic, body, {
+    ...commonAttributes({ saga, id }, action, causationId),
+    ...stepAttributes(step, attempt),
     [NAME.sagaKind]: kind,
     ...(isKnown && { [NAME.sagaKnown]: 'true' }),
     [NAME.replyTo]: replyTo,
@@ -62,14 +62,14 @@ export function commandMessage(
 
 export function replyMessage(
   command: Command,
-  answer: Readonly<{ outcome: Outcome; reply: string; code?: string }>,
-  cause: string | undefined,
+  result: Readonly<{ outcome: ReplyOutcome; reply: string; code?: string }>,
+  causationId: string | undefined,
 ): OutgoingMessage {
   const { saga, id, step, action, attempt, replyTo } = command;
-  const { outcome, reply, code } = answer;
-  return message(replyTo, reply, {
-    ...common({ saga, id }, action, cause),
-    ...ofStep(step, attempt),
+  const { outcome, reply, code } = result;
+  return buildMessage(replyTo, reply, {
+    ...commonAttributes({ saga, id }, action, causationId),
+    ...stepAttributes(step, attempt),
     [NAME.sagaOutcome]: outcome,
     ...(code !== undefined && { [NAME.sagaCode]: code }),
     // A rejection that is not recorded may be followed by a different reply to the same attempt.
@@ -81,48 +81,55 @@ export function tickMessage(
   { saga, id }: SagaRef,
   { arm, atMs }: Readonly<{ arm: number; atMs: number }>,
   topic: string,
-  cause: string | undefined,
+  causationId: string | undefined,
 ): OutgoingMessage {
-  return message(topic, '', {
-    ...common({ saga, id }, 'tick', cause),
+  return buildMessage(topic, '', {
+    ...commonAttributes({ saga, id }, 'tick', causationId),
     [NAME.sagaArm]: String(arm),
     [ATTRIBUTE.deliverAt]: new Date(Math.ceil(atMs)).toISOString(),
     [ATTRIBUTE.dedupId]: hashOf('saga tick', saga, id, String(arm)),
   });
 }
 
-/** Builds a tick that replaces a lost timer. `call` must be unique for each sweep. */
-export const sweepMessage = ({ saga, id }: SagaRef, topic: string, call: string): OutgoingMessage =>
-  message(topic, '', {
-    ...common({ saga, id }, 'tick', undefined),
-    [NAME.sagaArm]: SWEEP_ARM,
-    [ATTRIBUTE.dedupId]: hashOf('saga sweep', saga, id, call),
+/** Builds a tick that replaces a lost timer. `callId` must be unique for each sweep. */
+export const sweepMessage = ({ saga, id }: SagaRef, topic: string, callId: string): OutgoingMessage =>
+  buildMessage(topic, '', {
+    ...commonAttributes({ saga, id }, 'tick', undefined),
+    [NAME.sagaArm]: SWEEP_TIMER_NUMBER,
+    [ATTRIBUTE.dedupId]: hashOf('saga sweep', saga, id, callId),
   });
 
-/** `call` becomes the `dedupId`. The result is stored under that ID in the instance's history. */
+/** `callId` becomes the `dedupId`. The result is stored under that ID in the instance's history. */
 export const operatorMessage = (
   { saga, id }: SagaRef,
   action: OperatorAction,
   body: string,
   topic: string,
-  call: string,
+  callId: string,
 ): OutgoingMessage =>
-  message(topic, body, { ...common({ saga, id }, action, undefined), [ATTRIBUTE.dedupId]: call });
+  buildMessage(topic, body, {
+    ...commonAttributes({ saga, id }, action, undefined),
+    [ATTRIBUTE.dedupId]: callId,
+  });
 
-const common = ({ saga, id }: Of, action: string, cause: string | undefined): Attributes => ({
+const commonAttributes = (
+  { saga, id }: SagaIdentity,
+  action: string,
+  causationId: string | undefined,
+): Attributes => ({
   [NAME.saga]: saga,
   [NAME.sagaId]: id,
   [NAME.sagaAction]: action,
   [NAME.correlationId]: `${saga}/${id}`,
-  ...(cause !== undefined && { [NAME.causationId]: cause }),
+  ...(causationId !== undefined && { [NAME.causationId]: causationId }),
 });
 
-const ofStep = (step: string, attempt: number): Attributes => ({
+const stepAttributes = (step: string, attempt: number): Attributes => ({
   [NAME.sagaStep]: step,
   [NAME.sagaAttempt]: String(attempt),
 });
 
-const message = (topic: string, body: string, attributes: Attributes): OutgoingMessage => ({
+const buildMessage = (topic: string, body: string, attributes: Attributes): OutgoingMessage => ({
   topic,
   data: Buffer.from(body, 'utf8'),
   attributes,

@@ -2,10 +2,17 @@
  * Applies an operator's `cancel`, `retry` or `settle` to an instance. Each returns only what is certain at that moment.
  */
 import { PermanentError } from '../core/errors.ts';
-import { type Draft, resend, closeStep } from './draft.ts';
-import { type Instance, isParked, openAction, type StepKind, type StepStatus, stepOf } from './instance.ts';
-import { jsonText } from './json.ts';
-import { type AbortAnswer, abort, stepRefused, stepSucceeded } from './progress.ts';
+import { type Draft, resendCommand, closeStep } from './draft.ts';
+import {
+  type Instance,
+  isParked,
+  awaitedActionOf,
+  type StepKind,
+  type StepStatus,
+  stepOf,
+} from './instance.ts';
+import { readJsonText } from './json.ts';
+import { type AbortResult, abort, rejectStep, completeStep } from './progress.ts';
 import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 
 export type SettledOutcome = 'done' | 'refused' | 'undone';
@@ -15,8 +22,8 @@ export type OperatorEvent =
   | Readonly<{ kind: 'retry' }>
   | Readonly<{ kind: 'settle'; step: string; outcome: SettledOutcome; reason: string; reply?: string }>;
 
-export type OperatorAnswer =
-  | AbortAnswer
+export type OperatorResult =
+  | AbortResult
   /** Every unanswered command was resent. */
   | 'retried'
   | 'settled'
@@ -25,15 +32,15 @@ export type OperatorAnswer =
   /** The step is not waiting for a reply, or cannot have this outcome. */
   | 'notOpen';
 
-export const cancel = (draft: Draft): AbortAnswer => abort(draft, 'CANCELLED');
+export const cancel = (draft: Draft): AbortResult => abort(draft, 'CANCELLED');
 
 /** Resends every unanswered command and clears its problem. A new rejection parks the step again. */
-export function retryNow(draft: Draft): OperatorAnswer {
+export function retryNow(draft: Draft): OperatorResult {
   for (const plan of draft.plan) {
     const { problem: _cleared, ...step } = stepOf(draft.steps, plan.name);
-    if (openAction(step) === undefined) continue;
+    if (awaitedActionOf(step) === undefined) continue;
     draft.steps[plan.name] = step;
-    resend(draft, plan);
+    resendCommand(draft, plan);
   }
   return 'retried';
 }
@@ -41,25 +48,25 @@ export function retryNow(draft: Draft): OperatorAnswer {
 /** Records a step's outcome that an operator has determined by hand. */
 export function settle(
   draft: Draft,
-  found: Instance,
+  stored: Instance,
   { step, outcome, reason, reply = '' }: Extract<OperatorEvent, { kind: 'settle' }>,
-): OperatorAnswer {
-  if (!isParked(found)) return 'notParked';
+): OperatorResult {
+  if (!isParked(stored)) return 'notParked';
   const plan = draft.plan.find(({ name }) => name === step);
   const { status } = stepOf(draft.steps, step);
-  if (plan === undefined || !isOpenFor({ kind: plan.kind, status }, outcome)) return 'notOpen';
+  if (plan === undefined || !canSettleAs({ kind: plan.kind, status }, outcome)) return 'notOpen';
   if (outcome === 'undone') closeStep(draft, step, 'undone');
-  else if (outcome === 'done') stepSucceeded(draft, plan, reply);
-  else stepRefused(draft, plan, `${step}: ${reason}`);
+  else if (outcome === 'done') completeStep(draft, plan, reply);
+  else rejectStep(draft, plan, `${step}: ${reason}`);
   return 'settled';
 }
 
 /** Whether `settle` accepts this outcome for the step. */
-export function isOpenFor(
+export function canSettleAs(
   step: Readonly<{ kind: StepKind; status: StepStatus }>,
   outcome: SettledOutcome,
 ): boolean {
-  const action = openAction(step);
+  const action = awaitedActionOf(step);
   if (action === undefined) return false;
   if (action === 'undo') return outcome === 'undone';
   return outcome === 'done' || (outcome === 'refused' && step.kind !== 'retriable');
@@ -75,24 +82,24 @@ export function parseSettle(text: string): Omit<Extract<OperatorEvent, { kind: '
   checkSettleSize(text);
   const body: unknown = text === '' ? undefined : JSON.parse(text);
   const { step, outcome, reason, reply } = (body ?? {}) as Readonly<Record<string, unknown>>;
-  const isWhole =
+  const isValid =
     typeof step === 'string' &&
     OUTCOMES.includes(outcome) &&
     typeof reason === 'string' &&
     (reply === undefined || typeof reply === 'string');
-  if (!isWhole)
+  if (!isValid)
     throw new PermanentError(
       'INVALID_DATA',
       'A settle message needs a step, a reason and an outcome (done, refused or undone).',
     );
-  jsonText({ data: Buffer.from(reply ?? '') }, 'the reply');
+  readJsonText({ data: Buffer.from(reply ?? '') }, 'the reply');
   // JSON can escape a lone surrogate, but Firestore stores only well-formed strings.
   return {
     step: step.toWellFormed(),
     outcome: outcome as SettledOutcome,
     reason: reason.toWellFormed(),
     ...(reply !== undefined && {
-      reply: reply.replace(/\p{Cs}/gu, (half) => JSON.stringify(half).slice(1, -1)),
+      reply: reply.replace(/\p{Cs}/gu, (surrogate) => JSON.stringify(surrogate).slice(1, -1)),
     }),
   };
 }

@@ -8,21 +8,21 @@
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { ATTRIBUTE, parseDeliveryOptions } from '../core/attributes.ts';
 import { ageOf, backoffByAge } from '../delay/age-backoff.ts';
-import { codeOf, PermanentError, textOf, TransientError, refused } from '../core/errors.ts';
+import { codeOf, PermanentError, textOf, TransientError, optionError } from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
 import { identifierHash } from '../core/hash.ts';
 import type { Message, OutgoingMessage } from '../core/message.ts';
 import { checkOptions, listOf, port, required, text } from '../core/options.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
-import { parseForOrchestrator, SWEEP_ARM, type ToOrchestrator } from './attributes.ts';
+import { parseForOrchestrator, SWEEP_TIMER_NUMBER, type OrchestratorMessage } from './attributes.ts';
 import { type Decision, decide, decideWithoutDefinition, type SagaEvent } from './decide.ts';
 import type { SagaDefinition } from './definition.ts';
 import type { SagaRef } from './instance.ts';
-import { jsonText } from './json.ts';
+import { readJsonText } from './json.ts';
 import { commandMessage, tickMessage } from './messages.ts';
 import { parseSettle } from './operations.ts';
-import { ownTopic } from './own-topics.ts';
-import { observe, reportCommitted } from './report.ts';
+import { resolveTopicOption } from './own-topics.ts';
+import { withSagaSpan, reportCommitted } from './report.ts';
 import type { SagaStore } from './saga-store.ts';
 import { checkStartData } from './size.ts';
 
@@ -30,7 +30,7 @@ import { checkStartData } from './size.ts';
  * A sweep tick for an unknown version is retried for this long before it parks the instance. During a rolling deployment,
  * the retries let it reach a process that has the version.
  */
-const HAND_ON_MS = 50_000;
+const UNKNOWN_VERSION_RETRY_MS = 50_000;
 
 export type OrchestratorOptions = Readonly<{
   /** The orchestrator's topic, which receives starts, replies and timers. Participants must list it in `replyTo`. */
@@ -66,12 +66,12 @@ export function orchestrator<Tx>(
   sagas: readonly SagaDefinition[],
   options: OrchestratorOptions,
 ): InboxHandler<Tx> {
-  return orchestratorBy(decide, store, sagas, options);
+  return createOrchestratorWith(decide, store, sagas, options);
 }
 
 /** Like `orchestrator`, but with a replaceable state machine for mutation tests. */
-export function orchestratorBy<Tx>(
-  rules: typeof decide,
+export function createOrchestratorWith<Tx>(
+  stateMachine: typeof decide,
   store: SagaStore<Tx>,
   sagas: readonly SagaDefinition[],
   options: OrchestratorOptions,
@@ -79,67 +79,70 @@ export function orchestratorBy<Tx>(
   port(['readIn', 'writeIn'], 'a saga store, for example firestoreSagas(firestore)')('store', store);
   checkOptions<OrchestratorOptions>(options, { topic: required(text), projectId: text });
   // Participants may be in another project, so commands carry the full topic name.
-  const topic = ownTopic('topic', options.topic, { projectId: options.projectId, store });
-  const definitionOf = definitions(sagas);
+  const topic = resolveTopicOption('topic', options.topic, { projectId: options.projectId, store });
+  const definitionOf = createDefinitionLookup(sagas);
 
   const handle = async (
     message: Message,
     context: InboxContext<Tx>,
-    to: ToOrchestrator,
+    incoming: OrchestratorMessage,
   ): Promise<Outcome> => {
-    const ref: SagaRef = { consumer: context.consumer, saga: to.saga, id: to.id };
-    const event = eventOf(to, ref, message);
-    const { instance: found, nowMs } = await store.readIn(context.transaction, ref);
-    if (found === undefined && to.action !== 'start') return unknown(to);
-    if (found === undefined && event.kind === 'start') checkStartData(event.body);
-    const version = found?.version ?? (to.action === 'start' ? to.version : undefined);
-    const definition = definitionOf(to.saga, version);
+    const ref: SagaRef = { consumer: context.consumer, saga: incoming.saga, id: incoming.id };
+    const event = eventOf(incoming, ref, message);
+    const { instance: stored, nowMs } = await store.readIn(context.transaction, ref);
+    if (stored === undefined && incoming.action !== 'start') return handleMissingInstance(incoming);
+    if (stored === undefined && event.kind === 'start') checkStartData(event.body);
+    const version = stored?.version ?? (incoming.action === 'start' ? incoming.version : undefined);
+    const definition = definitionOf(incoming.saga, version);
     const decision =
       definition === undefined
-        ? found && decideWithoutDefinition(found, event, nowMs, unknownVersion(to.saga, version))
-        : rules(definition, found, event, nowMs);
-    const isHandedOn =
-      definition === undefined && decision?.answer === 'failed' && ageOf(message, nowMs) < HAND_ON_MS;
-    if (decision === undefined || isHandedOn)
-      return retry(unknownVersion(to.saga, version), backoffByAge(message, nowMs));
+        ? stored && decideWithoutDefinition(stored, event, nowMs, unknownVersionError(incoming.saga, version))
+        : stateMachine(definition, stored, event, nowMs);
+    const shouldRetryElsewhere =
+      definition === undefined &&
+      decision?.answer === 'failed' &&
+      ageOf(message, nowMs) < UNKNOWN_VERSION_RETRY_MS;
+    if (decision === undefined || shouldRetryElsewhere)
+      return retry(unknownVersionError(incoming.saga, version), backoffByAge(message, nowMs));
     if (decision.answer === 'conflict') {
-      const text = `Instance ${identifierHash(to.id)} of ${to.saga} was already started with different data, or ended more than 32 days ago.`;
+      const text = `Instance ${identifierHash(incoming.id)} of ${incoming.saga} was already started with different data, or ended more than 32 days ago.`;
       throw new PermanentError('SAGA_ID_CONFLICT', `${text} Use a new sagaId.`);
     }
     if (decision.instance === undefined) return ack('stale');
-    if (to.action === 'tick' && (parseDeliveryOptions(message).deliverAtMs ?? 0) > nowMs) return earlyTimer();
+    if (incoming.action === 'tick' && (parseDeliveryOptions(message).deliverAtMs ?? 0) > nowMs)
+      return retryEarlyTimer();
     store.writeIn(context.transaction, decision.instance);
-    context.afterCommit(() => reportCommitted(found, decision, context));
+    context.afterCommit(() => reportCommitted(stored, decision, context));
     return ack('handled', messagesOf(decision, ref, topic, event.id));
   };
 
   return async (message, context) => {
-    const to = parseForOrchestrator(message);
-    const isReply = 'step' in to;
+    const incoming = parseForOrchestrator(message);
+    const isReply = 'step' in incoming;
     // An unknown saga name is untrusted input, and span names must have low cardinality.
-    const isKnown = definitionOf(to.saga, undefined) !== undefined;
-    const name = `saga ${isKnown ? to.saga : 'unknown'} ${isReply ? 'reply' : to.action}`;
-    const seen = { consumer: context.consumer, saga: to.saga, id: to.id };
-    return observe(name, { ...seen, ...(isReply && { step: to.step }) }, () =>
-      handle(message, context, to).catch((error: unknown) => dropSweepTick(to, context, error)),
+    const isKnownSaga = definitionOf(incoming.saga, undefined) !== undefined;
+    const name = `saga ${isKnownSaga ? incoming.saga : 'unknown'} ${isReply ? 'reply' : incoming.action}`;
+    const spanFields = { consumer: context.consumer, saga: incoming.saga, id: incoming.id };
+    return withSagaSpan(name, { ...spanFields, ...(isReply && { step: incoming.step }) }, () =>
+      handle(message, context, incoming).catch((error: unknown) => dropSweepTick(incoming, context, error)),
     );
   };
 }
 
 /** Returns a lookup that finds the newest version if none is given. Throws ConfigError for invalid definitions. */
-function definitions(
+function createDefinitionLookup(
   sagas: readonly SagaDefinition[],
 ): (saga: string, version: number | undefined) => SagaDefinition | undefined {
-  const isDefinition = port([], 'a saga, for example defineSaga(name, options).compensable(…)');
-  listOf(isDefinition, 'an array of sagas')('sagas', sagas);
+  const checkDefinition = port([], 'a saga, for example defineSaga(name, options).compensable(…)');
+  listOf(checkDefinition, 'an array of sagas')('sagas', sagas);
   const byName = new Map<string, Map<number, SagaDefinition>>();
   for (const [index, saga] of sagas.entries()) {
     const { name, version, plan } = saga;
     if (!Array.isArray(plan) || plan.length === 0)
-      throw refused(`sagas[${index}]`, saga, 'a saga with at least one step');
+      throw optionError(`sagas[${index}]`, saga, 'a saga with at least one step');
     const versions = byName.get(name) ?? new Map<number, SagaDefinition>();
     if (versions.has(version))
-      throw refused(`sagas[${index}]`, `${name} ${version}`, 'one definition for each name and version');
+      throw optionError(`sagas[${index}]`, `${name} ${version}`, 'one definition for each name and version');
     byName.set(name, versions.set(version, saga));
   }
   return (saga, version) => {
@@ -148,24 +151,26 @@ function definitions(
   };
 }
 
-function eventOf(to: ToOrchestrator, ref: SagaRef, message: Message): SagaEvent {
+function eventOf(incoming: OrchestratorMessage, ref: SagaRef, message: Message): SagaEvent {
   const dedupId = message.attributes[ATTRIBUTE.dedupId];
   const id = dedupId === undefined ? {} : { id: dedupId };
-  switch (to.action) {
+  switch (incoming.action) {
     case 'start':
-      return { ...id, kind: 'start', ref, body: jsonText(message) };
+      return { ...id, kind: 'start', ref, body: readJsonText(message) };
     case 'tick':
-      return to.arm === SWEEP_ARM ? { ...id, kind: 'sweep' } : { ...id, kind: 'tick', arm: to.arm };
+      return incoming.arm === SWEEP_TIMER_NUMBER
+        ? { ...id, kind: 'sweep' }
+        : { ...id, kind: 'tick', arm: incoming.arm };
     case 'cancel':
     case 'retry':
-      return { ...id, kind: to.action };
+      return { ...id, kind: incoming.action };
     case 'settle':
-      return { ...id, kind: 'settle', ...parseSettle(jsonText(message)) };
+      return { ...id, kind: 'settle', ...parseSettle(readJsonText(message)) };
     case 'do':
     case 'undo':
     case 'withdraw': {
-      const { step, action, outcome, code } = to;
-      const reply = { step, action, outcome, reply: jsonText(message) };
+      const { step, action, outcome, code } = incoming;
+      const reply = { step, action, outcome, reply: readJsonText(message) };
       return { ...id, kind: 'reply', ...reply, ...(code !== undefined && { code }) };
     }
   }
@@ -174,7 +179,7 @@ function eventOf(to: ToOrchestrator, ref: SagaRef, message: Message): SagaEvent 
 /**
  * A timer or an operator's call may arrive after the instance has expired. A reply for a missing instance is an error.
  */
-function unknown({ saga, id, action }: ToOrchestrator): Outcome {
+function handleMissingInstance({ saga, id, action }: OrchestratorMessage): Outcome {
   if (action === 'tick' || action === 'cancel' || action === 'retry' || action === 'settle')
     return ack('stale');
   const text = `Received a reply for instance ${identifierHash(id)} of ${saga}, which does not exist.`;
@@ -185,17 +190,26 @@ function unknown({ saga, id, action }: ToOrchestrator): Outcome {
  * The `delay` middleware removes `deliverAt`, so this timer did not pass through it. Setting the next timer would start
  * a tight loop of writes and publishes.
  */
-function earlyTimer(): Outcome {
+function retryEarlyTimer(): Outcome {
   const text = 'A saga timer arrived before its deliverAt. Wrap the orchestrator in delay(queue, options).';
   return retry(new TransientError('SAGA_TIMER_EARLY', text));
 }
 
 /** Every sweep sends a new tick, so retrying the ticks of an unreadable instance would multiply them. Rethrows other errors. */
-function dropSweepTick(to: ToOrchestrator, { log }: Pick<Context, 'log'>, error: unknown): Outcome {
-  if (to.action !== 'tick' || to.arm !== SWEEP_ARM || codeOf(error) !== 'UNREADABLE_SAGA') throw error;
+function dropSweepTick(
+  incoming: OrchestratorMessage,
+  { log }: Pick<Context, 'log'>,
+  error: unknown,
+): Outcome {
+  if (
+    incoming.action !== 'tick' ||
+    incoming.arm !== SWEEP_TIMER_NUMBER ||
+    codeOf(error) !== 'UNREADABLE_SAGA'
+  )
+    throw error;
   const fields = {
-    saga: to.saga,
-    instance: identifierHash(to.id),
+    saga: incoming.saga,
+    instance: identifierHash(incoming.id),
     code: codeOf(error),
     error: textOf(error),
   };
@@ -203,9 +217,9 @@ function dropSweepTick(to: ToOrchestrator, { log }: Pick<Context, 'log'>, error:
   return ack('stale');
 }
 
-function unknownVersion(saga: string, version: number | undefined): TransientError {
-  const which = version === undefined ? '' : `version ${version} of `;
-  const text = `This process has no definition for ${which}the saga ${JSON.stringify(saga)}. Deploy an orchestrator that includes it.`;
+function unknownVersionError(saga: string, version: number | undefined): TransientError {
+  const versionPrefix = version === undefined ? '' : `version ${version} of `;
+  const text = `This process has no definition for ${versionPrefix}the saga ${JSON.stringify(saga)}. Deploy an orchestrator that includes it.`;
   return new TransientError('SAGA_VERSION_UNKNOWN', text);
 }
 
@@ -213,8 +227,10 @@ function messagesOf(
   { commands, tick }: Decision,
   ref: SagaRef,
   topic: string,
-  cause: string | undefined,
+  causationId: string | undefined,
 ): readonly OutgoingMessage[] {
-  const asked = commands.map((command) => commandMessage(ref, command, topic, cause));
-  return tick === undefined ? asked : [...asked, tickMessage(ref, tick, topic, cause)];
+  const commandMessages = commands.map((command) => commandMessage(ref, command, topic, causationId));
+  return tick === undefined
+    ? commandMessages
+    : [...commandMessages, tickMessage(ref, tick, topic, causationId)];
 }

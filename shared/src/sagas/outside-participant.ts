@@ -9,23 +9,23 @@
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { TransientError } from '../core/errors.ts';
-import { jsonText, valueOf } from './json.ts';
+import { readJsonText, parseSagaJson } from './json.ts';
 import type { Command } from './attributes.ts';
 import {
-  answered,
+  ackWithReply,
   checkParticipant,
   checkRecords,
-  commandIn,
+  readCommand,
   type Done,
   observeStep,
   type Refused,
   type SagaStep,
-  stepIn,
+  sagaStepOf,
   type Undone,
-  unknownStep,
+  retryUnknownStep,
 } from './participant.ts';
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';
-import { type Answer, judge } from './step-rules.ts';
+import { type StepReply, decideStep } from './step-rules.ts';
 
 /** The service has canceled the idempotency key, so the call will never take effect. */
 export type Voided = Readonly<{ kind: 'voided' }>;
@@ -89,28 +89,32 @@ export type OutsideOptions = Readonly<{
  */
 export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: OutsideOptions): Handler {
   checkRecords(records, ['change']);
-  const accepts = checkParticipant(options, ['call', 'refund'], records);
+  const allowedTopics = checkParticipant(options, ['call', 'refund'], records);
 
   /**
-   * Writes `next` if the record still has the state `from`. Returns false if another delivery has moved it elsewhere.
+   * Writes `next` if the record still has the state `expectedState`. Returns false if another delivery has moved it elsewhere.
    */
-  const move = (ref: StepRef, from: StepRecord['state'], next: StepRecord): Promise<boolean> =>
+  const transitionRecord = (
+    ref: StepRef,
+    expectedState: StepRecord['state'],
+    next: StepRecord,
+  ): Promise<boolean> =>
     records.change(ref, (record) => {
-      if (record?.state === from) return { answer: true, record: next };
+      if (record?.state === expectedState) return { answer: true, record: next };
       return { answer: record?.state === next.state };
     });
 
   /**
    * Calls the service and records the result. Returns undefined if the step has no `call` or its record has changed.
    */
-  const calling = async (received: Received, bodyText: string): Promise<Answer | undefined> => {
+  const callService = async (received: ReceivedCommand, bodyText: string): Promise<StepReply | undefined> => {
     const { ref, command, context } = received;
     const call = options.steps[ref.step]?.call;
     if (call === undefined) return undefined;
-    const said = await call(valueOf(bodyText), { ...context, saga: stepIn(command) });
-    const record = recordOf(ref, said);
-    const isKept = record.state !== 'refused' || command.kind !== 'retriable';
-    if (isKept && !(await move(ref, 'started', record))) return undefined;
+    const stepResult = await call(parseSagaJson(bodyText), { ...context, saga: sagaStepOf(command) });
+    const record = recordOf(ref, stepResult);
+    const shouldRecord = record.state !== 'refused' || command.kind !== 'retriable';
+    if (shouldRecord && !(await transitionRecord(ref, 'started', record))) return undefined;
     if (record.state === 'cancelled') return { outcome: 'cancelled', reply: '' };
     const { reply, code } = record;
     return record.state === 'done'
@@ -118,37 +122,42 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
       : { outcome: 'refused', reply: '', ...(code !== undefined && { code }) };
   };
 
-  const refunding = async ({ ref, command, body, context }: Received): Promise<Answer | undefined> => {
+  const runRefund = async ({
+    ref,
+    command,
+    body,
+    context,
+  }: ReceivedCommand): Promise<StepReply | undefined> => {
     const refund = options.steps[ref.step]?.refund;
     if (refund === undefined) return undefined;
-    const saga = stepIn(command);
-    const said = await refund(body, { ...context, saga: { ...saga, key: `${saga.key}/undo` } });
-    if (said?.kind === 'refused') return { outcome: 'refused', reply: '', code: said.code };
-    if (said?.kind !== 'undone') throw nothingSaid(ref.step, 'undone() or refused(code)');
-    const { reply } = said;
-    const isMine = await move(ref, 'undoing', { ref, state: 'undone', reply });
-    return isMine ? { outcome: 'undone', reply } : undefined;
+    const saga = sagaStepOf(command);
+    const stepResult = await refund(body, { ...context, saga: { ...saga, key: `${saga.key}/undo` } });
+    if (stepResult?.kind === 'refused') return { outcome: 'refused', reply: '', code: stepResult.code };
+    if (stepResult?.kind !== 'undone') throw invalidResultError(ref.step, 'undone() or refused(code)');
+    const { reply } = stepResult;
+    const wasRecorded = await transitionRecord(ref, 'undoing', { ref, state: 'undone', reply });
+    return wasRecorded ? { outcome: 'undone', reply } : undefined;
   };
 
   /** Decides the next action and records it in one transaction. */
-  const begin = (received: Received, bodyText: string): Promise<Next> =>
-    records.change<Next>(received.ref, (record) => {
+  const recordNextAction = (received: ReceivedCommand, bodyText: string): Promise<NextAction> =>
+    records.change<NextAction>(received.ref, (record) => {
       const { ref, command } = received;
-      const verdict = judge(ref, command, record);
-      if (verdict.kind === 'say') {
-        const { answer, record: written } = verdict;
-        return { answer: { kind: 'say', answer }, ...(written !== undefined && { record: written }) };
+      const decision = decideStep(ref, command, record);
+      if (decision.kind === 'say') {
+        const { answer, record: newRecord } = decision;
+        return { answer: { kind: 'say', answer }, ...(newRecord !== undefined && { record: newRecord }) };
       }
       const step = options.steps[ref.step];
-      if (verdict.kind === 'repeat') {
-        const call = { kind: 'call', body: verdict.record.body ?? '' } as const;
+      if (decision.kind === 'repeat') {
+        const call = { kind: 'call', body: decision.record.body ?? '' } as const;
         return { answer: step?.call === undefined ? { kind: 'unknown' } : call };
       }
-      if ((verdict.what === 'do' ? step?.call : step?.refund) === undefined)
+      if ((decision.what === 'do' ? step?.call : step?.refund) === undefined)
         return { answer: { kind: 'unknown' } };
-      if (verdict.what === 'undo') {
-        const undoing: StepRecord = { ref, state: 'undoing', reply: record?.reply ?? '' };
-        return { answer: { kind: 'refund' }, ...(record?.state !== 'undoing' && { record: undoing }) };
+      if (decision.what === 'undo') {
+        const undoingRecord: StepRecord = { ref, state: 'undoing', reply: record?.reply ?? '' };
+        return { answer: { kind: 'refund' }, ...(record?.state !== 'undoing' && { record: undoingRecord }) };
       }
       if (record !== undefined) return { answer: { kind: 'call', body: record.body ?? '' } };
       return {
@@ -157,15 +166,19 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
       };
     });
 
-  const answerTo = async (received: Received, bodyText: string): Promise<Answer | 'unknown'> => {
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const next = await begin(received, bodyText);
+  const computeReply = async (
+    received: ReceivedCommand,
+    bodyText: string,
+  ): Promise<StepReply | 'unknown'> => {
+    for (let round = 0; round < MAX_ROUNDS; round += 1) {
+      const next = await recordNextAction(received, bodyText);
       if (next.kind === 'unknown') return next.kind;
       if (next.kind === 'say') return next.answer;
-      const answer = next.kind === 'refund' ? await refunding(received) : await calling(received, next.body);
+      const result =
+        next.kind === 'refund' ? await runRefund(received) : await callService(received, next.body);
       // An undo or a withdrawal needs another round, now that the call's result is recorded.
-      const isAnswer = next.kind === 'refund' || received.command.action === 'do';
-      if (answer !== undefined && isAnswer) return answer;
+      const isFinalReply = next.kind === 'refund' || received.command.action === 'do';
+      if (result !== undefined && isFinalReply) return result;
     }
     throw new TransientError(
       'SAGA_STEP_BUSY',
@@ -174,32 +187,32 @@ export function outsideParticipant<Tx>(records: StepRecords<Tx>, options: Outsid
   };
 
   return async (message: Message, context) => {
-    const received = { ...commandIn(message, context, accepts), context };
+    const received = { ...readCommand(message, context, allowedTopics), context };
     const { command } = received;
     return observeStep(command, context, options.steps, async () => {
-      const answer = await answerTo(received, jsonText(message));
-      return answer === 'unknown' ? unknownStep(command) : answered(message, command, answer);
+      const answer = await computeReply(received, readJsonText(message));
+      return answer === 'unknown' ? retryUnknownStep(command) : ackWithReply(message, command, answer);
     });
   };
 }
 
-type Received = Readonly<{ ref: StepRef; command: Command; body: unknown; context: Context }>;
+type ReceivedCommand = Readonly<{ ref: StepRef; command: Command; body: unknown; context: Context }>;
 
-type Next =
-  | Readonly<{ kind: 'say'; answer: Answer }>
+type NextAction =
+  | Readonly<{ kind: 'say'; answer: StepReply }>
   | Readonly<{ kind: 'call'; body: string }>
   | Readonly<{ kind: 'refund' }>
   | Readonly<{ kind: 'unknown' }>;
 
 /** The maximum reads of the record: one for the command, one after its call, and spares for concurrent deliveries. */
-const ROUNDS = 5;
+const MAX_ROUNDS = 5;
 
-function recordOf(ref: StepRef, said: Done | Refused | Voided): StepRecord {
-  if (said?.kind === 'done') return { ref, state: 'done', reply: said.reply };
-  if (said?.kind === 'refused') return { ref, state: 'refused', reply: '', code: said.code };
-  if (said?.kind === 'voided') return { ref, state: 'cancelled', reply: '' };
-  throw nothingSaid(ref.step, 'done(), refused(code) or voided()');
+function recordOf(ref: StepRef, stepResult: Done | Refused | Voided): StepRecord {
+  if (stepResult?.kind === 'done') return { ref, state: 'done', reply: stepResult.reply };
+  if (stepResult?.kind === 'refused') return { ref, state: 'refused', reply: '', code: stepResult.code };
+  if (stepResult?.kind === 'voided') return { ref, state: 'cancelled', reply: '' };
+  throw invalidResultError(ref.step, 'done(), refused(code) or voided()');
 }
 
-const nothingSaid = (step: string, accepted: string): TransientError =>
-  new TransientError('NO_OUTCOME', `Step ${step} did not return a valid result. Return ${accepted}.`);
+const invalidResultError = (step: string, expected: string): TransientError =>
+  new TransientError('NO_OUTCOME', `Step ${step} did not return a valid result. Return ${expected}.`);

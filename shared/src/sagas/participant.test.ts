@@ -4,7 +4,7 @@ import { PermanentError } from '../core/errors.ts';
 import { aContext } from '../fixtures/deliveries.ts';
 import { compose } from '../core/compose.ts';
 import type { OutgoingMessage } from '../core/message.ts';
-import { commandMessage, type Sending } from './messages.ts';
+import { commandMessage, type OutgoingCommand } from './messages.ts';
 import { outsideParticipant, type OutsideStep, voided } from './outside-participant.ts';
 import { done, participant, type ParticipantStep, refused, undone } from './participant.ts';
 import { memoryGround } from '../fixtures/saga-ground.ts';
@@ -12,8 +12,8 @@ import { stage } from '../fixtures/saga-stage.ts';
 
 const REF = { consumer: 'order-sagas', saga: 'order', id: 'i' };
 
-function command(change: Partial<Sending> = {}, replyTo = 'saga'): OutgoingMessage {
-  const sending: Sending = {
+function command(change: Partial<OutgoingCommand> = {}, replyTo = 'saga'): OutgoingMessage {
+  const sending: OutgoingCommand = {
     step: 'credit',
     topic: 'credit',
     action: 'do',
@@ -183,7 +183,7 @@ test('a command with an invalid attribute or invalid JSON is dead-lettered', asy
 function outside(step: OutsideStep) {
   const { records } = memoryGround();
   const handler = compose(outsideParticipant(records, { replyTo: ['saga'], steps: { charge: step } }), []);
-  const ask = async (change: Partial<Sending>): Promise<string> => {
+  const ask = async (change: Partial<OutgoingCommand>): Promise<string> => {
     const { data, attributes } = command({ step: 'charge', kind: 'pivot', ...change });
     const message = { id: '1', data: Buffer.from(data), attributes, publishTime: new Date(0) };
     const clock = { now: () => 0, monotonic: () => 0, after: () => () => {} };

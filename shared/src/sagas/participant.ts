@@ -4,20 +4,25 @@
  */
 import type { InboxContext, InboxHandler } from '../dedup/inbox/run.ts';
 import { ATTRIBUTE } from '../core/attributes.ts';
-import { PermanentError, refused as wrong, refusedAs, TransientError } from '../core/errors.ts';
+import {
+  PermanentError,
+  optionError as wrong,
+  describedOptionError,
+  TransientError,
+} from '../core/errors.ts';
 import type { Context } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
 import { callable, checkOptions, isObject, listOf, port, required, text } from '../core/options.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
-import { checkCode, type Command, parseCommand } from './attributes.ts';
-import { NAME } from './definition.ts';
-import { sagaJsonOf, jsonText, valueOf } from './json.ts';
+import { checkRejectionCode, type Command, parseCommand } from './attributes.ts';
+import { NAME_PATTERN } from './definition.ts';
+import { sagaJsonOf, readJsonText, parseSagaJson } from './json.ts';
 import { replyMessage } from './messages.ts';
-import { fullIn, ownTopic } from './own-topics.ts';
-import { observe } from './report.ts';
+import { toFullTopicName, resolveTopicOption } from './own-topics.ts';
+import { withSagaSpan } from './report.ts';
 import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';
-import { type Answer, judge } from './step-rules.ts';
+import { type StepReply, decideStep } from './step-rules.ts';
 
 /** Identifies the step that a participant is running. */
 export type SagaStep = Readonly<{
@@ -44,7 +49,7 @@ export type Undone = Readonly<{ kind: 'undone'; reply: string }>;
  * const result = done({ charge: 'ch-17' });
  */
 export function done(reply?: unknown): Done {
-  const json = textOf(reply);
+  const json = encodeReply(reply);
   checkBytes('The reply', json, MAX_STATE_BYTES);
   return { kind: 'done', reply: json };
 }
@@ -59,7 +64,7 @@ export function done(reply?: unknown): Done {
  * const result = refused('LIMIT');
  */
 export function refused(code: string): Refused {
-  checkCode(code);
+  checkRejectionCode(code);
   return { kind: 'refused', code };
 }
 
@@ -69,9 +74,9 @@ export function refused(code: string): Refused {
  * @example
  * const result = undone();
  */
-export const undone = (reply?: unknown): Undone => ({ kind: 'undone', reply: textOf(reply) });
+export const undone = (reply?: unknown): Undone => ({ kind: 'undone', reply: encodeReply(reply) });
 
-const textOf = (reply: unknown): string => (reply === undefined ? '' : sagaJsonOf('the reply', reply));
+const encodeReply = (reply: unknown): string => (reply === undefined ? '' : sagaJsonOf('the reply', reply));
 
 /** The context of a participant's handler: its transaction, and the step that it runs. */
 export type StepContext<Tx> = InboxContext<Tx> & Readonly<{ saga: SagaStep }>;
@@ -132,45 +137,46 @@ export type ParticipantOptions<Tx> = Readonly<{
  */
 export function participant<Tx>(records: StepRecords<Tx>, options: ParticipantOptions<Tx>): InboxHandler<Tx> {
   checkRecords(records, ['readIn', 'writeIn', 'buffered']);
-  const accepts = checkParticipant(options, ['do', 'undo'], records);
+  const allowedTopics = checkParticipant(options, ['do', 'undo'], records);
 
-  const run = async (
-    received: Received<Tx>,
-    what: 'do' | 'undo',
-  ): Promise<Readonly<{ answer: Answer; record?: StepRecord }> | undefined> => {
+  const runStep = async (
+    received: ReceivedCommand<Tx>,
+    functionName: 'do' | 'undo',
+  ): Promise<Readonly<{ answer: StepReply; record?: StepRecord }> | undefined> => {
     const { ref, command, body, context } = received;
-    const step = options.steps[ref.step]?.[what];
+    const step = options.steps[ref.step]?.[functionName];
     if (step === undefined) return undefined;
-    const wanted: (() => void)[] = [];
+    const afterCommitCallbacks: (() => void)[] = [];
     const { answer, state } = await records.buffered(context.transaction, async (transaction) => {
-      const said = await step(body, {
+      const stepResult = await step(body, {
         ...context,
         transaction,
-        afterCommit: (call) => void wanted.push(call),
-        saga: stepIn(command),
+        afterCommit: (call) => void afterCommitCallbacks.push(call),
+        saga: sagaStepOf(command),
       });
-      const result = heard(said, what, ref.step);
+      const result = parseStepResult(stepResult, functionName, ref.step);
       return { result, isKept: result.answer.outcome !== 'refused' };
     });
     // A rejection discards the step's writes, so its `afterCommit` callbacks are discarded too.
-    if (answer.outcome !== 'refused') for (const call of wanted) context.afterCommit(call);
+    if (answer.outcome !== 'refused') for (const call of afterCommitCallbacks) context.afterCommit(call);
     // An undo or a retriable step will be retried, so its rejection is sent but not recorded.
-    const isKept = answer.outcome !== 'refused' || (what === 'do' && command.kind !== 'retriable');
-    return { answer, ...(isKept && { record: { ref, state, ...kept(answer) } }) };
+    const shouldRecord =
+      answer.outcome !== 'refused' || (functionName === 'do' && command.kind !== 'retriable');
+    return { answer, ...(shouldRecord && { record: { ref, state, ...replyFieldsOf(answer) } }) };
   };
 
-  const handle = async (message: Message, received: Received<Tx>): Promise<Outcome> => {
+  const handle = async (message: Message, received: ReceivedCommand<Tx>): Promise<Outcome> => {
     const { ref, command, context } = received;
-    const verdict = judge(ref, command, await records.readIn(context.transaction, ref));
-    if (verdict.kind === 'repeat') return otherKind(ref.step);
-    const result = verdict.kind === 'run' ? await run(received, verdict.what) : verdict;
-    if (result === undefined) return unknownStep(command);
+    const decision = decideStep(ref, command, await records.readIn(context.transaction, ref));
+    if (decision.kind === 'repeat') return retryOutsideStep(ref.step);
+    const result = decision.kind === 'run' ? await runStep(received, decision.what) : decision;
+    if (result === undefined) return retryUnknownStep(command);
     if (result.record !== undefined) records.writeIn(context.transaction, result.record);
-    return answered(message, command, result.answer);
+    return ackWithReply(message, command, result.answer);
   };
 
   return async (message, context) => {
-    const received = receivedOf<Tx>(message, context, accepts);
+    const received = receiveCommand<Tx>(message, context, allowedTopics);
     return observeStep(received.command, context, options.steps, () => handle(message, received));
   };
 }
@@ -183,45 +189,45 @@ export function observeStep(
   work: () => Promise<Outcome>,
 ): Promise<Outcome> {
   const name = Object.hasOwn(steps, step) ? step : 'unknown';
-  return observe(`step ${name} ${action}`, { consumer, saga, id, step }, work);
+  return withSagaSpan(`step ${name} ${action}`, { consumer, saga, id, step }, work);
 }
 
-const kept = ({ reply, code }: Answer): Pick<StepRecord, 'reply' | 'code'> => ({
+const replyFieldsOf = ({ reply, code }: StepReply): Pick<StepRecord, 'reply' | 'code'> => ({
   reply,
   ...(code !== undefined && { code }),
 });
 
-type Received<Tx> = Readonly<{
+type ReceivedCommand<Tx> = Readonly<{
   ref: StepRef;
   command: Command;
   body: unknown;
   context: InboxContext<Tx>;
 }>;
 
-const receivedOf = <Tx>(
+const receiveCommand = <Tx>(
   message: Message,
   context: InboxContext<Tx>,
-  accepts: AcceptedTopics,
-): Received<Tx> => ({ ...commandIn(message, context, accepts), context });
+  allowedTopics: AllowedReplyTopics,
+): ReceivedCommand<Tx> => ({ ...readCommand(message, context, allowedTopics), context });
 
 /** Parses a command. Throws PermanentError if it is invalid or its reply topic is not allowed. */
-export function commandIn(
+export function readCommand(
   message: Message,
   { consumer }: Pick<Context, 'consumer'>,
-  { topics, project }: AcceptedTopics,
+  { topics, project }: AllowedReplyTopics,
 ): Readonly<{ ref: StepRef; command: Command; body: unknown }> {
-  const asked = parseCommand(message);
-  const replyTo = fullIn(asked.replyTo, project);
+  const parsed = parseCommand(message);
+  const replyTo = toFullTopicName(parsed.replyTo, project);
   if (replyTo === undefined || !topics.includes(replyTo)) {
-    const text = `The command's reply topic ${JSON.stringify(asked.replyTo.slice(0, 100))} is not in this participant's replyTo option.`;
+    const text = `The command's reply topic ${JSON.stringify(parsed.replyTo.slice(0, 100))} is not in this participant's replyTo option.`;
     throw new PermanentError('SAGA_REPLY_TOPIC_REFUSED', `${text} Allowed topics: ${topics.join(', ')}.`);
   }
-  const command = { ...asked, replyTo };
+  const command = { ...parsed, replyTo };
   const { saga, id, step } = command;
-  return { ref: { consumer, saga, id, step }, command, body: valueOf(jsonText(message)) };
+  return { ref: { consumer, saga, id, step }, command, body: parseSagaJson(readJsonText(message)) };
 }
 
-export const stepIn = ({ saga, id, step, attempt }: Command): SagaStep => ({
+export const sagaStepOf = ({ saga, id, step, attempt }: Command): SagaStep => ({
   saga,
   id,
   step,
@@ -229,10 +235,10 @@ export const stepIn = ({ saga, id, step, attempt }: Command): SagaStep => ({
   key: `${saga}/${id}/${step}`,
 });
 
-export const answered = (message: Message, command: Command, answer: Answer): Outcome =>
-  ack('handled', [replyMessage(command, answer, message.attributes[ATTRIBUTE.dedupId])]);
+export const ackWithReply = (message: Message, command: Command, result: StepReply): Outcome =>
+  ack('handled', [replyMessage(command, result, message.attributes[ATTRIBUTE.dedupId])]);
 
-export const unknownStep = ({ step, action }: Command): Outcome =>
+export const retryUnknownStep = ({ step, action }: Command): Outcome =>
   retry(
     new TransientError(
       'SAGA_STEP_UNKNOWN',
@@ -241,7 +247,7 @@ export const unknownStep = ({ step, action }: Command): Outcome =>
   );
 
 /** The record was started by an `outsideParticipant`, and only that kind of participant can finish it. */
-const otherKind = (step: string): Outcome =>
+const retryOutsideStep = (step: string): Outcome =>
   retry(
     new TransientError(
       'SAGA_STEP_UNKNOWN',
@@ -250,19 +256,20 @@ const otherKind = (step: string): Outcome =>
   );
 
 /** Validates a step's result. A JavaScript handler that forgets to return must not count as done. */
-function heard(
-  said: unknown,
-  what: 'do' | 'undo',
+function parseStepResult(
+  stepResult: unknown,
+  functionName: 'do' | 'undo',
   step: string,
-): Readonly<{ answer: Answer; state: StepRecord['state'] }> {
-  const { kind, reply = '', code = '' } = (said ?? {}) as Readonly<Partial<Record<string, string>>>;
+): Readonly<{ answer: StepReply; state: StepRecord['state'] }> {
+  const { kind, reply = '', code = '' } = (stepResult ?? {}) as Readonly<Partial<Record<string, string>>>;
   if (kind === 'refused') return { answer: { outcome: 'refused', reply: '', code }, state: 'refused' };
-  if (kind === 'done' && what === 'do') return { answer: { outcome: 'done', reply }, state: 'done' };
-  if (kind === 'undone' && what === 'undo') return { answer: { outcome: 'undone', reply }, state: 'undone' };
-  const accepted = what === 'do' ? 'done() or refused(code)' : 'undone() or refused(code)';
+  if (kind === 'done' && functionName === 'do') return { answer: { outcome: 'done', reply }, state: 'done' };
+  if (kind === 'undone' && functionName === 'undo')
+    return { answer: { outcome: 'undone', reply }, state: 'undone' };
+  const expected = functionName === 'do' ? 'done() or refused(code)' : 'undone() or refused(code)';
   throw new TransientError(
     'NO_OUTCOME',
-    `The "${what}" function of step ${step} did not return a valid result. Return ${accepted}.`,
+    `The "${functionName}" function of step ${step} did not return a valid result. Return ${expected}.`,
   );
 }
 
@@ -277,29 +284,31 @@ type Options = Readonly<{
 }>;
 
 /** The allowed reply topics as full names, and the project for resolving short IDs. */
-export type AcceptedTopics = Readonly<{ topics: readonly string[]; project: string | undefined }>;
+export type AllowedReplyTopics = Readonly<{ topics: readonly string[]; project: string | undefined }>;
 
 /** Validates the options and returns the allowed reply topics. Throws ConfigError. */
 export function checkParticipant(
   options: unknown,
-  functions: readonly string[],
+  functionNames: readonly string[],
   records: Pick<StepRecords<never>, 'project'>,
-): AcceptedTopics {
+): AllowedReplyTopics {
   checkOptions<Options>(options, {
     replyTo: required(listOf(text, 'an array of topics')),
     projectId: text,
     steps: required(isObject),
   });
   for (const [name, step] of Object.entries((options as Options).steps)) {
-    if (!NAME.test(name))
+    if (!NAME_PATTERN.test(name))
       throw wrong('steps', name, 'step names of 1 to 100 characters from A-Z a-z 0-9 . _ -');
-    const shape = Object.fromEntries(functions.map((one) => [one, callable]));
+    const shape = Object.fromEntries(functionNames.map((functionName) => [functionName, callable]));
     checkOptions<Record<string, unknown>>(step, shape, `steps.${name}`);
-    if (functions.every((one) => Reflect.get(step as object, one) === undefined))
-      throw refusedAs(`steps.${name}`, 'empty', `at least one of ${functions.join(', ')}`);
+    if (functionNames.every((functionName) => Reflect.get(step as object, functionName) === undefined))
+      throw describedOptionError(`steps.${name}`, 'empty', `at least one of ${functionNames.join(', ')}`);
   }
   const { replyTo, projectId } = options as Options;
-  const own = { projectId, store: records };
-  const topics = replyTo.map((topic, index) => ownTopic(`replyTo[${index}]`, topic, own));
+  const projectSources = { projectId, store: records };
+  const topics = replyTo.map((topic, index) =>
+    resolveTopicOption(`replyTo[${index}]`, topic, projectSources),
+  );
   return { topics, project: projectId ?? records.project?.() };
 }

@@ -2,70 +2,72 @@
  * Moves a saga forward to `completed` or backward to `compensated`, one group of steps at a time. Both directions are
  * idempotent, so they can run after any event.
  */
-import { call, type Draft, groupsOf, send, closeStep, statusOf } from './draft.ts';
-import { isDecided, type StepPlan } from './instance.ts';
+import { callStepFunction, type Draft, groupsOf, sendCommand, closeStep, statusOf } from './draft.ts';
+import { isPastPointOfNoReturn, type StepPlan } from './instance.ts';
 import { sagaJsonOf } from './json.ts';
 
 /** Continues in the saga's current direction. */
 export function advance(draft: Draft): void {
-  if (draft.state === 'running') forward(draft);
-  else if (draft.state === 'compensating') backward(draft);
+  if (draft.state === 'running') runNextSteps(draft);
+  else if (draft.state === 'compensating') undoNextSteps(draft);
 }
 
-function forward(draft: Draft): void {
+function runNextSteps(draft: Draft): void {
   for (const group of groupsOf(draft.plan)) {
-    for (const plan of group) if (statusOf(draft, plan.name) === 'idle') begin(draft, plan);
-    if (group.some(({ name }) => !isPassed(draft, name))) return;
+    for (const plan of group) if (statusOf(draft, plan.name) === 'idle') startStep(draft, plan);
+    if (group.some(({ name }) => !isDoneOrSkipped(draft, name))) return;
   }
   draft.state = 'completed';
 }
 
-const isPassed = (draft: Draft, name: string): boolean => ['done', 'skipped'].includes(statusOf(draft, name));
+const isDoneOrSkipped = (draft: Draft, name: string): boolean =>
+  ['done', 'skipped'].includes(statusOf(draft, name));
 
-function begin(draft: Draft, plan: StepPlan): void {
+function startStep(draft: Draft, plan: StepPlan): void {
   const { name } = plan;
-  const isAsked = draft.definition.functions[name]?.when !== undefined;
-  if (isAsked && !call(draft, name, 'when')) draft.steps[name] = { status: 'skipped', attempt: 0 };
-  else send(draft, plan, 'do');
+  const hasCondition = draft.definition.functions[name]?.when !== undefined;
+  if (hasCondition && !callStepFunction(draft, name, 'when'))
+    draft.steps[name] = { status: 'skipped', attempt: 0 };
+  else sendCommand(draft, plan, 'do');
 }
 
 /** Undoes the groups in reverse order, and waits for each before it starts the previous group. */
-function backward(draft: Draft): void {
+function undoNextSteps(draft: Draft): void {
   for (const group of groupsOf(draft.plan).toReversed()) {
-    for (const plan of group) undo(draft, plan);
+    for (const plan of group) undoStep(draft, plan);
     if (group.some(({ name }) => statusOf(draft, name) === 'undoing')) return;
   }
   draft.state = 'compensated';
 }
 
-function undo(draft: Draft, plan: StepPlan): void {
+function undoStep(draft: Draft, plan: StepPlan): void {
   const status = statusOf(draft, plan.name);
   // A step without a reply is undone too, because only the participant's record shows whether it ran.
-  if (status === 'done' || status === 'doing') send(draft, plan, 'undo');
+  if (status === 'done' || status === 'doing') sendCommand(draft, plan, 'undo');
 }
 
 function compensate(draft: Draft, reason: string): void {
   draft.state = 'compensating';
   draft.reason = reason;
-  backward(draft);
+  undoNextSteps(draft);
 }
 
 /** Marks the step as done. If it is a pivot that was being withdrawn, the saga continues instead of aborting. */
-export function stepSucceeded(draft: Draft, { name }: StepPlan, reply: string): void {
+export function completeStep(draft: Draft, { name }: StepPlan, reply: string): void {
   closeStep(draft, name, 'done', reply);
   delete draft.reason;
   if (draft.definition.functions[name]?.replied !== undefined)
-    draft.data = sagaJsonOf(`replied of ${name}`, call(draft, name, 'replied', reply));
-  forward(draft);
+    draft.data = sagaJsonOf(`replied of ${name}`, callStepFunction(draft, name, 'replied', reply));
+  runNextSteps(draft);
 }
 
 /** Marks the step as rejected and starts compensation. */
-export function stepRefused(draft: Draft, { name }: StepPlan, reason: string): void {
+export function rejectStep(draft: Draft, { name }: StepPlan, reason: string): void {
   closeStep(draft, name, 'refused');
   compensate(draft, reason);
 }
 
-export type AbortAnswer =
+export type AbortResult =
   /** The saga will be compensated. */
   | 'cancelling'
   /** The pivot's participant was asked to withdraw, and its reply decides the outcome. */
@@ -77,14 +79,14 @@ export type AbortAnswer =
  * Aborts the saga after its deadline, a step's last attempt or an operator's `cancel`. If the pivot was sent and has
  * not replied, its participant is asked to withdraw.
  */
-export function abort(draft: Draft, reason: string): AbortAnswer {
+export function abort(draft: Draft, reason: string): AbortResult {
   if (draft.state === 'compensating' || draft.state === 'compensated') return 'cancelling';
-  if (draft.state === 'completed' || isDecided(draft)) return 'tooLate';
+  if (draft.state === 'completed' || isPastPointOfNoReturn(draft)) return 'tooLate';
   const pivot = draft.plan.find(({ kind }) => kind === 'pivot');
   const status = pivot === undefined ? 'idle' : statusOf(draft, pivot.name);
   if (pivot !== undefined && (status === 'doing' || status === 'withdrawing')) {
     if (status === 'doing') {
-      send(draft, pivot, 'withdraw');
+      sendCommand(draft, pivot, 'withdraw');
       draft.reason = reason;
     }
     return 'asked';

@@ -15,7 +15,7 @@ import type { Decision } from './decide.ts';
 import { type Instance, isEnded, isParked, problemsOf } from './instance.ts';
 import type { SagaQuery, SagaStore } from './saga-store.ts';
 
-type Seen = Readonly<{
+type SagaSpanFields = Readonly<{
   consumer: string;
   saga: string;
   id: string;
@@ -24,12 +24,12 @@ type Seen = Readonly<{
 }>;
 
 /** Runs `work` in a span and passes its result or error through. `name` must have low cardinality. */
-export function observe(
+export function withSagaSpan(
   name: string,
-  { consumer, saga, id, step }: Seen,
+  { consumer, saga, id, step }: SagaSpanFields,
   work: () => Promise<Outcome>,
 ): Promise<Outcome> {
-  const parts = () => ({
+  const spanOptions = () => ({
     name,
     attributes: {
       [ATTR.consumer]: consumer,
@@ -38,7 +38,7 @@ export function observe(
       ...(step !== undefined && { [ATTR.step]: step }),
     },
   });
-  return inSpan(parts, undefined, async (span) => {
+  return inSpan(spanOptions, undefined, async (span) => {
     try {
       const outcome = await work();
       setOutcome(span, outcome);
@@ -50,15 +50,15 @@ export function observe(
   });
 }
 
-/** Reports an event after its commit is confirmed. `found` is the instance before the event. */
+/** Reports an event after its commit is confirmed. `previous` is the instance before the event. */
 export function reportCommitted(
-  found: Instance | undefined,
+  previous: Instance | undefined,
   { instance, answer, commands }: Decision,
   context: Pick<Context, 'consumer' | 'log'>,
 ): void {
   if (instance === undefined) return;
   const { state, reason, ref } = instance;
-  reportMetrics(found, { instance, commands }, context.consumer);
+  reportMetrics(previous, { instance, commands }, context.consumer);
   const fields = { saga: ref.saga, instance: identifierHash(ref.id), state, answer };
   const { log } = context;
   if (isParked(instance)) {
@@ -70,22 +70,28 @@ export function reportCommitted(
 }
 
 function reportMetrics(
-  found: Instance | undefined,
+  previous: Instance | undefined,
   { instance, commands }: Required<Pick<Decision, 'instance' | 'commands'>>,
   consumer: string,
 ): void {
-  const of: Attributes = { [ATTR.consumer]: consumer, [ATTR.saga]: instance.ref.saga };
-  if (found === undefined) count('sagasStarted', of);
-  if (isEnded(instance)) count('sagasEnded', { ...of, [ATTR.answer]: instance.state });
-  if (isParked(instance) && (found === undefined || !isParked(found))) count('sagasParked', of);
+  const metricAttributes: Attributes = { [ATTR.consumer]: consumer, [ATTR.saga]: instance.ref.saga };
+  if (previous === undefined) count('sagasStarted', metricAttributes);
+  if (isEnded(instance)) count('sagasEnded', { ...metricAttributes, [ATTR.answer]: instance.state });
+  if (isParked(instance) && (previous === undefined || !isParked(previous)))
+    count('sagasParked', metricAttributes);
   for (const { step, action, attempt } of commands) {
-    const answer = attempt === 1 ? 'first' : 'again';
-    count('sagaCommands', { ...of, [ATTR.step]: step, [ATTR.operation]: action, [ATTR.answer]: answer });
+    const attemptLabel = attempt === 1 ? 'first' : 'again';
+    count('sagaCommands', {
+      ...metricAttributes,
+      [ATTR.step]: step,
+      [ATTR.operation]: action,
+      [ATTR.answer]: attemptLabel,
+    });
   }
 }
 
 /** The query for each group of unfinished instances. Each returns the oldest first. */
-const OPEN: Readonly<Record<'running' | 'compensating' | 'parked', Partial<SagaQuery>>> = {
+const UNFINISHED_QUERIES: Readonly<Record<'running' | 'compensating' | 'parked', Partial<SagaQuery>>> = {
   running: { state: 'running', parked: false },
   compensating: { state: 'compensating', parked: false },
   parked: { parked: true },
@@ -95,14 +101,14 @@ const OPEN: Readonly<Record<'running' | 'compensating' | 'parked', Partial<SagaQ
  * Reports the age of the oldest instance in each group, or 0 if the group is empty. It takes three reads, and none if
  * metrics are off.
  */
-export async function reportOpen(
+export async function reportOldestUnfinished(
   store: Pick<SagaStore<never>, 'list'>,
   { consumer, log }: Pick<Context, 'consumer' | 'log'>,
   nowMs: number,
 ): Promise<void> {
   if (!isMeasured()) return;
   try {
-    for (const [state, query] of Object.entries(OPEN)) {
+    for (const [state, query] of Object.entries(UNFINISHED_QUERIES)) {
       const { items } = await store.list({ consumer, ...query, limit: 1 });
       const [oldest] = items;
       const ageMs = oldest === undefined ? 0 : Math.max(0, nowMs - oldest.startedAtMs);

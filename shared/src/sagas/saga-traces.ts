@@ -51,23 +51,23 @@ export type TraceStore<Tx> = Readonly<{
   writeIn(transaction: Tx, row: TraceRow): void;
   /** Reads a trace outside a transaction. Rows are ordered by commit time. */
   read(correlationId: string): Promise<Trace>;
-  /** Returns the unfinished actions that began at least `olderMs` ago, oldest first. */
-  open(olderMs: number, limit: number, after?: string): Promise<Page<TraceHead>>;
+  /** Returns the unfinished actions that began at least `minAgeMs` ago, oldest first. */
+  open(minAgeMs: number, limit: number, after?: string): Promise<Page<TraceHead>>;
 }>;
 
 /** The ID of an action's document, and the prefix of its rows' IDs. */
-export const correlationName = (correlationId: string): string => hashOf('saga trace', correlationId);
+export const traceDocumentId = (correlationId: string): string => hashOf('saga trace', correlationId);
 
 /** The ID of a row. It is unique per message and consumer. */
-export const rowName = ({ correlationId, consumer, dedupId }: TraceRow): string =>
-  `${correlationName(correlationId)}.${hashOf(consumer, dedupId)}`;
+export const traceRowId = ({ correlationId, consumer, dedupId }: TraceRow): string =>
+  `${traceDocumentId(correlationId)}.${hashOf(consumer, dedupId)}`;
 
 /** Sorts by commit time, and by ID within one millisecond, so that the order is stable. */
-export const inOrder = (rows: readonly TraceRow[]): readonly TraceRow[] =>
-  rows.toSorted((one, other) => {
-    const [first, second] = [Number(one.atMs), Number(other.atMs)];
+export const sortByCommitTime = (rows: readonly TraceRow[]): readonly TraceRow[] =>
+  rows.toSorted((left, right) => {
+    const [first, second] = [Number(left.atMs), Number(right.atMs)];
     if (first !== second) return first - second;
-    return rowName(one) < rowName(other) ? -1 : 1;
+    return traceRowId(left) < traceRowId(right) ? -1 : 1;
   });
 
 const DAY_MS = 86_400_000;

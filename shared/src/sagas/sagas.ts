@@ -6,7 +6,7 @@
  * A call that is repeated with the same ID is applied once and returns the same result.
  */
 import { randomUUID } from 'node:crypto';
-import { type Growth, pauseAfter } from '../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { TransientError } from '../core/errors.ts';
@@ -20,7 +20,7 @@ import {
   publisher as aPublisher,
   required,
   text,
-  whole,
+  integer,
   durationFrom,
 } from '../core/options.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -28,7 +28,7 @@ import type { OperatorAction } from './attributes.ts';
 import { type Instance, isEnded, type SagaState } from './instance.ts';
 import { sagaJsonOf } from './json.ts';
 import { operatorMessage } from './messages.ts';
-import { checkSettleSize, type OperatorAnswer, type SettledOutcome } from './operations.ts';
+import { checkSettleSize, type OperatorResult, type SettledOutcome } from './operations.ts';
 import type { SagaStore } from './saga-store.ts';
 import { type SagaView, viewOf } from './view.ts';
 
@@ -94,7 +94,7 @@ export type SettleOptions = CallOptions &
 export type CallAnswer = Readonly<{
   call: string;
   answer:
-    | OperatorAnswer
+    | OperatorResult
     /** A definition's function threw, and the instance is parked with its error message. */
     | 'failed'
     /** The instance had already ended. */
@@ -110,7 +110,7 @@ export type Sagas = Readonly<{
   list(options?: SagaListOptions): Promise<SagaList>;
   /**
    * Cancels an instance. The result is `cancelling` if it will be compensated, `tooLate` if it will complete, and
-   * `asked` if the pivot's participant decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`. You can then
+   * `sendOperatorCall` if the pivot's participant decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`. You can then
    * repeat the call with the same `call` ID.
    */
   cancel(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;
@@ -123,9 +123,9 @@ export type Sagas = Readonly<{
   settle(saga: string, id: string, step: string, options: SettleOptions): Promise<CallAnswer>;
 }>;
 
-const PAGE = 100;
-const LARGEST_PAGE = 500;
-const PAUSES: Growth = { minMs: 100, maxMs: 2_000 };
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 500;
+const POLL_BACKOFF: BackoffRange = { minMs: 100, maxMs: 2_000 };
 const STATES = [
   'running',
   'compensating',
@@ -154,37 +154,39 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
   const timeoutMs = toMilliseconds(answerTimeout, 'answerTimeout');
   const refOf = (saga: string, id: string) => ({ consumer, saga, id });
 
-  const answerIn = (instance: Instance | undefined, action: OperatorAction, call: string) => {
+  const findCallResult = (instance: Instance | undefined, action: OperatorAction, call: string) => {
     if (instance === undefined) return 'unknown';
-    const own = instance.history.find(({ id, answer }) => id === call && answer !== undefined)?.answer;
-    if (own !== undefined) return own as CallAnswer['answer'];
+    const recordedResult = instance.history.find(
+      ({ id, answer }) => id === call && answer !== undefined,
+    )?.answer;
+    if (recordedResult !== undefined) return recordedResult as CallAnswer['answer'];
     if (!isEnded(instance)) return undefined;
     if (action !== 'cancel') return 'ended';
     return instance.state === 'completed' ? 'tooLate' : 'cancelling';
   };
 
-  const asked = async (
+  const sendOperatorCall = async (
     saga: string,
     id: string,
     action: OperatorAction,
     body: string,
-    given: CallOptions,
+    callOptions: CallOptions,
   ): Promise<CallAnswer> => {
-    const { call = randomUUID() } = given;
+    const { call = randomUUID() } = callOptions;
     const ref = refOf(saga, id);
-    const look = async () => answerIn((await store.read(ref)).instance, action, call);
-    const before = await look();
-    if (before !== undefined) return { call, answer: before };
+    const readResult = async () => findCallResult((await store.read(ref)).instance, action, call);
+    const existingResult = await readResult();
+    if (existingResult !== undefined) return { call, answer: existingResult };
     await publisher.publish(operatorMessage(ref, action, body, topic, call));
-    const until = clock.monotonic() + timeoutMs;
-    for (let looks = 1; ; looks += 1) {
-      const answer = await look();
-      if (answer !== undefined) return { call, answer };
-      if (clock.monotonic() >= until) {
+    const deadline = clock.monotonic() + timeoutMs;
+    for (let polls = 1; ; polls += 1) {
+      const result = await readResult();
+      if (result !== undefined) return { call, answer: result };
+      if (clock.monotonic() >= deadline) {
         const text = `The orchestrator did not respond to ${action} within ${timeoutMs} ms. Check that it is running, and try again with the call ID "${call}".`;
         throw new TransientError('SAGA_NO_ANSWER', text);
       }
-      await sleep(clock, pauseAfter(looks, PAUSES));
+      await sleep(clock, pauseAfter(polls, POLL_BACKOFF));
     }
   };
 
@@ -195,17 +197,17 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
       const { instance } = await store.read(refOf(saga, id));
       return instance && viewOf(instance);
     },
-    async list(given = {}) {
-      checkOptions<SagaListOptions>(given, {
+    async list(callOptions = {}) {
+      checkOptions<SagaListOptions>(callOptions, {
         saga: text,
         state: oneOf(...STATES),
         parked: flag,
-        version: whole(1),
+        version: integer(1),
         olderThan: duration,
-        pageSize: whole(1, LARGEST_PAGE),
+        pageSize: integer(1, MAX_PAGE_SIZE),
         pageToken: text,
       });
-      const { olderThan, pageSize = PAGE, pageToken, ...filters } = given;
+      const { olderThan, pageSize = DEFAULT_PAGE_SIZE, pageToken, ...filters } = callOptions;
       const { items, next } = await store.list({
         consumer,
         ...filters,
@@ -217,35 +219,35 @@ export function sagas(store: Pick<SagaStore<never>, 'read' | 'list'>, options: S
       });
       return { sagas: items.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
     },
-    async cancel(saga, id, given = {}) {
-      checkCall(saga, id, given);
-      return asked(saga, id, 'cancel', '', given);
+    async cancel(saga, id, callOptions = {}) {
+      checkCall(saga, id, callOptions);
+      return sendOperatorCall(saga, id, 'cancel', '', callOptions);
     },
-    async retry(saga, id, given = {}) {
-      checkCall(saga, id, given);
-      return asked(saga, id, 'retry', '', given);
+    async retry(saga, id, callOptions = {}) {
+      checkCall(saga, id, callOptions);
+      return sendOperatorCall(saga, id, 'retry', '', callOptions);
     },
-    async settle(saga, id, step, given) {
+    async settle(saga, id, step, callOptions) {
       text('saga', saga);
       text('id', id);
       text('step', step);
-      checkOptions<SettleOptions>(given, {
+      checkOptions<SettleOptions>(callOptions, {
         call: text,
         outcome: required(oneOf('done', 'refused', 'undone')),
         reason: required(text),
         reply: () => undefined,
       });
-      const { outcome, reason, reply } = given;
-      const said = reply === undefined ? {} : { reply: sagaJsonOf('reply', reply) };
-      const body = sagaJsonOf('settle', { step, outcome, reason, ...said });
+      const { outcome, reason, reply } = callOptions;
+      const replyField = reply === undefined ? {} : { reply: sagaJsonOf('reply', reply) };
+      const body = sagaJsonOf('settle', { step, outcome, reason, ...replyField });
       checkSettleSize(body);
-      return asked(saga, id, 'settle', body, given);
+      return sendOperatorCall(saga, id, 'settle', body, callOptions);
     },
   };
 }
 
-function checkCall(saga: string, id: string, given: CallOptions): void {
+function checkCall(saga: string, id: string, callOptions: CallOptions): void {
   text('saga', saga);
   text('id', id);
-  checkOptions<CallOptions>(given, { call: text });
+  checkOptions<CallOptions>(callOptions, { call: text });
 }

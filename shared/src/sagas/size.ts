@@ -4,10 +4,10 @@
  * Only the data and the replies that an `undo` may still need are essential. They have a limit, which applies while the
  * saga moves forward. Everything else is dropped when space runs out, so compensation never fails because of size.
  */
-import { cutText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/cut-text.ts';
 import { PermanentError } from '../core/errors.ts';
 import { byteLength } from '../core/message.ts';
-import { type Instance, isDecided, type StepState } from './instance.ts';
+import { type Instance, isPastPointOfNoReturn, type StepState } from './instance.ts';
 
 /** The data that a saga starts with. */
 const MAX_DATA_BYTES = 500_000;
@@ -39,24 +39,24 @@ export function checkBytes(name: string, text: string, maxBytes: number): void {
 export const checkStartData = (json: string): void => checkBytes("The saga's data", json, MAX_DATA_BYTES);
 
 /** Throws if the essential part of an instance exceeds `maxBytes`. */
-export function checkState(instance: Instance, maxBytes: number): void {
-  const replies = Object.values(withoutSpareReplies(instance).steps).map(({ reply }) => reply);
+export function checkStateSize(instance: Instance, maxBytes: number): void {
+  const replies = Object.values(withoutUnneededReplies(instance).steps).map(({ reply }) => reply);
   const bytes = totalBytes([instance.data, ...replies]);
   if (bytes > maxBytes)
     throw new Error(`The saga's data and replies would take ${bytes} bytes. The limit is ${maxBytes}.`);
 }
 
 /** Drops non-essential parts until the instance fits. The latest history entry stays: an operator reads the result there. */
-export function fitInstance(instance: Instance): Instance {
-  let fitted = instance;
-  for (const shrink of [withoutBodies, withoutSpareReplies, withShortTexts]) {
-    if (storedBytes(fitted) <= MAX_INSTANCE_BYTES) return fitted;
-    fitted = shrink(fitted);
+export function shrinkToFit(instance: Instance): Instance {
+  let shrunk = instance;
+  for (const shrink of [withoutBodies, withoutUnneededReplies, withShortTexts]) {
+    if (storedBytes(shrunk) <= MAX_INSTANCE_BYTES) return shrunk;
+    shrunk = shrink(shrunk);
   }
-  const history = [...fitted.history];
-  let excess = storedBytes(fitted) - MAX_INSTANCE_BYTES;
-  while (excess > 0 && history.length > 1) excess -= byteLength(JSON.stringify(history.shift()));
-  return { ...fitted, history };
+  const history = [...shrunk.history];
+  let excessBytes = storedBytes(shrunk) - MAX_INSTANCE_BYTES;
+  while (excessBytes > 0 && history.length > 1) excessBytes -= byteLength(JSON.stringify(history.shift()));
+  return { ...shrunk, history };
 }
 
 const totalBytes = (texts: readonly (string | undefined)[]): number =>
@@ -64,13 +64,13 @@ const totalBytes = (texts: readonly (string | undefined)[]): number =>
 
 /** Firestore stores JSON texts as they are, so they are measured without a second level of escaping. */
 function storedBytes({ data, steps, ...rest }: Instance): number {
-  const ofSteps = Object.entries(steps).flatMap(([name, { body, reply, ...step }]) => [
+  const stepTexts = Object.entries(steps).flatMap(([name, { body, reply, ...step }]) => [
     name,
     body,
     reply,
     JSON.stringify(step),
   ]);
-  return totalBytes([data, JSON.stringify(rest), ...ofSteps]);
+  return totalBytes([data, JSON.stringify(rest), ...stepTexts]);
 }
 
 const mapSteps = (instance: Instance, change: (step: StepState) => StepState): Instance => ({
@@ -84,8 +84,8 @@ const withoutBodies = (instance: Instance): Instance =>
   );
 
 /** After the decision nothing is undone, so replies are kept only for display. */
-const withoutSpareReplies = (instance: Instance): Instance =>
-  isDecided(instance) || instance.state === 'completed'
+const withoutUnneededReplies = (instance: Instance): Instance =>
+  isPastPointOfNoReturn(instance) || instance.state === 'completed'
     ? mapSteps(instance, ({ reply: _dropped, ...step }) => step)
     : instance;
 
@@ -96,4 +96,4 @@ const withShortTexts = (instance: Instance): Instance => ({
 });
 
 const shorten = (text: string): string =>
-  byteLength(text) <= MAX_TEXT_BYTES ? text : `${cutText(text, MAX_TEXT_BYTES - 3)}…`;
+  byteLength(text) <= MAX_TEXT_BYTES ? text : `${truncateText(text, MAX_TEXT_BYTES - 3)}…`;

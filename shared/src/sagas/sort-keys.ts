@@ -3,7 +3,7 @@
  * Keys are scoped by a hash of the consumer. An ended instance has no `wake` key.
  */
 import { hashOf } from '../core/hash.ts';
-import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
+import { dueIndexKey, dueIndexRange, MAX_CODE_POINT, sortableMs } from '../core/shards.ts';
 import { type Instance, instanceId, isEnded, isParked, type SagaState } from './instance.ts';
 import type { SagaQuery } from './saga-store.ts';
 
@@ -24,35 +24,39 @@ const bucketOf = (instance: Instance): Bucket => (isParked(instance) ? 'parked' 
 export function sortKeys(instance: Instance, shards: number): SortKeys {
   const { ref, wakeAtMs, startedAtMs } = instance;
   const id = instanceId(ref);
-  const scope = hashOf(ref.consumer);
-  const isAwake = wakeAtMs !== undefined && !isEnded(instance);
+  const consumerHash = hashOf(ref.consumer);
+  const needsWakeUp = wakeAtMs !== undefined && !isEnded(instance);
   return {
-    wake: isAwake ? dueText(id, ref.consumer, wakeAtMs, shards) : null,
-    byState: `${scope}/${BUCKETS.indexOf(bucketOf(instance))}/${sortedMs(startedAtMs)}/${id}`,
+    wake: needsWakeUp ? dueIndexKey(id, ref.consumer, wakeAtMs, shards) : null,
+    byState: `${consumerHash}/${BUCKETS.indexOf(bucketOf(instance))}/${sortableMs(startedAtMs)}/${id}`,
   };
 }
 
 export const dueRange = (consumer: string, shard: number, untilMs: number): Range => ({
   field: 'wake',
-  ...dueUntil(consumer, shard, untilMs),
+  ...dueIndexRange(consumer, shard, untilMs),
 });
 
 export function listRange({ consumer, state, parked }: SagaQuery): Range {
   const buckets = BUCKETS.map((bucket, index) => ({ bucket, index })).filter(({ bucket }) =>
-    mayHold(bucket, state, parked),
+    bucketMatches(bucket, state, parked),
   );
   const [first, last] = [buckets[0]?.index ?? 0, buckets.at(-1)?.index ?? 0];
-  const scope = hashOf(consumer);
-  return { field: 'byState', from: `${scope}/${first}/`, to: `${scope}/${last}/${LAST}` };
+  const consumerHash = hashOf(consumer);
+  return {
+    field: 'byState',
+    from: `${consumerHash}/${first}/`,
+    to: `${consumerHash}/${last}/${MAX_CODE_POINT}`,
+  };
 }
 
-function mayHold(bucket: Bucket, state: SagaState | undefined, parked: boolean | undefined): boolean {
+function bucketMatches(bucket: Bucket, state: SagaState | undefined, parked: boolean | undefined): boolean {
   if (bucket === 'parked') return parked !== false && state !== 'completed' && state !== 'compensated';
   return parked !== true && (state === undefined || state === bucket);
 }
 
 /** Applies the filters that the key range cannot express. */
-export function isListed(instance: Instance, query: SagaQuery): boolean {
+export function matchesQuery(instance: Instance, query: SagaQuery): boolean {
   const { saga, state, parked, version, startedBeforeMs } = query;
   return (
     (saga === undefined || instance.ref.saga === saga) &&

@@ -4,61 +4,65 @@
  * An undo or a withdrawal that finds no record writes a `cancelled` record (a tombstone), so a late `do` has no effect.
  * If the orchestrator knows that the step was done, a missing record is reported instead.
  */
-import type { Command, Outcome } from './attributes.ts';
+import type { Command, ReplyOutcome } from './attributes.ts';
 import type { StepRecord, StepRecordState, StepRef } from './step-records.ts';
 
-export type Answer = Readonly<{ outcome: Outcome; reply: string; code?: string }>;
+export type StepReply = Readonly<{ outcome: ReplyOutcome; reply: string; code?: string }>;
 
-export type Verdict =
+export type StepDecision =
   /** Send this reply without running the step, and store `record` if it is given. */
-  | Readonly<{ kind: 'say'; answer: Answer; record?: StepRecord }>
+  | Readonly<{ kind: 'say'; answer: StepReply; record?: StepRecord }>
   | Readonly<{ kind: 'run'; what: 'do' | 'undo' }>
   /** A call's outcome is unknown, so it must be repeated with the same key. Only `outsideParticipant` can do this. */
   | Readonly<{ kind: 'repeat'; record: StepRecord }>;
 
-export function judge(
+export function decideStep(
   ref: StepRef,
   { action, kind, isKnown }: Pick<Command, 'action' | 'kind' | 'isKnown'>,
   record: StepRecord | undefined,
-): Verdict {
-  const tombstone = (outcome: Outcome): Verdict => ({
+): StepDecision {
+  const replyWithTombstone = (outcome: ReplyOutcome): StepDecision => ({
     kind: 'say',
     answer: { outcome, reply: '' },
     record: { ref, state: 'cancelled', reply: '' },
   });
   if (record === undefined) {
     if (action === 'do') return { kind: 'run', what: 'do' };
-    if (action === 'withdraw') return tombstone('withdrawn');
+    if (action === 'withdraw') return replyWithTombstone('withdrawn');
     if (kind === 'begun') return { kind: 'run', what: 'undo' };
-    return isKnown ? { kind: 'say', answer: { outcome: 'missing', reply: '' } } : tombstone('undone');
+    return isKnown
+      ? { kind: 'say', answer: { outcome: 'missing', reply: '' } }
+      : replyWithTombstone('undone');
   }
   if (record.state === 'started')
     return action === 'do' ? { kind: 'run', what: 'do' } : { kind: 'repeat', record };
-  const settled = { ...record, state: record.state };
-  if (action === 'do') return say(DO, settled);
-  if (action === 'withdraw') return say(WITHDRAW, settled);
+  const settledRecord = { ...record, state: record.state };
+  if (action === 'do') return replyFromRecord(DO_OUTCOMES, settledRecord);
+  if (action === 'withdraw') return replyFromRecord(WITHDRAW_OUTCOMES, settledRecord);
   if (record.state === 'done' || record.state === 'undoing') return { kind: 'run', what: 'undo' };
-  return record.state === 'refused' ? tombstone('undone') : say(UNDO, settled);
+  return record.state === 'refused'
+    ? replyWithTombstone('undone')
+    : replyFromRecord(UNDO_OUTCOMES, settledRecord);
 }
 
-type Settled = Exclude<StepRecordState, 'started'>;
-type Said = Readonly<Record<Settled, Outcome>>;
+type SettledState = Exclude<StepRecordState, 'started'>;
+type OutcomeByState = Readonly<Record<SettledState, ReplyOutcome>>;
 
-const DO: Said = {
+const DO_OUTCOMES: OutcomeByState = {
   done: 'done',
   refused: 'refused',
   cancelled: 'cancelled',
   undoing: 'cancelled',
   undone: 'cancelled',
 };
-const UNDO: Said = {
+const UNDO_OUTCOMES: OutcomeByState = {
   done: 'undone',
   refused: 'undone',
   cancelled: 'undone',
   undoing: 'undone',
   undone: 'undone',
 };
-const WITHDRAW: Said = {
+const WITHDRAW_OUTCOMES: OutcomeByState = {
   done: 'done',
   refused: 'withdrawn',
   cancelled: 'withdrawn',
@@ -66,9 +70,15 @@ const WITHDRAW: Said = {
   undone: 'withdrawn',
 };
 
-function say(outcomes: Said, { state, reply, code }: StepRecord & Readonly<{ state: Settled }>): Verdict {
+function replyFromRecord(
+  outcomes: OutcomeByState,
+  { state, reply, code }: StepRecord & Readonly<{ state: SettledState }>,
+): StepDecision {
   const outcome = outcomes[state];
-  const isOwn = outcome === 'done' || outcome === 'undone' || outcome === 'refused';
-  const isCoded = outcome === 'refused' && code !== undefined;
-  return { kind: 'say', answer: { outcome, reply: isOwn ? reply : '', ...(isCoded && { code }) } };
+  const includesStoredReply = outcome === 'done' || outcome === 'undone' || outcome === 'refused';
+  const hasCode = outcome === 'refused' && code !== undefined;
+  return {
+    kind: 'say',
+    answer: { outcome, reply: includesStoredReply ? reply : '', ...(hasCode && { code }) },
+  };
 }

@@ -23,7 +23,7 @@ import type { Publisher } from '../publish/publisher.ts';
 import type { Sweep, Tally } from '../core/sweep.ts';
 import { SWEEP_GRACE_MS } from './decide.ts';
 import { sweepMessage } from './messages.ts';
-import { reportOpen } from './report.ts';
+import { reportOldestUnfinished } from './report.ts';
 import type { DueInstance, SagaStore } from './saga-store.ts';
 
 export type SagaSweepOptions = Readonly<{
@@ -35,7 +35,7 @@ export type SagaSweepOptions = Readonly<{
 
 /** The maximum number of concurrent publishes. */
 const CONCURRENCY = 8;
-const PAGE = 100;
+const PAGE_SIZE = 100;
 
 /**
  * Creates a sweep that replaces lost saga timers. Run it at least every five minutes, with the orchestrator's consumer
@@ -62,7 +62,7 @@ export function sweepSagas(
     sweepContext('context', context);
     const total: Tally = { due: 0, done: 0, failed: 0, isWhole: true };
     const { consumer, deadline, signal, log } = context;
-    const isOver = (): boolean => clock.monotonic() >= deadline || signal.aborted;
+    const shouldStop = (): boolean => clock.monotonic() >= deadline || signal.aborted;
 
     let hasReportedStall = false;
 
@@ -93,23 +93,23 @@ export function sweepSagas(
     const wakeAll = async (items: readonly DueInstance[]): Promise<void> => {
       const remaining = items.values();
       const wakeRemaining = async (): Promise<void> => {
-        for (const item of remaining) if (!isOver()) await wake(item);
+        for (const item of remaining) if (!shouldStop()) await wake(item);
       };
       await Promise.all(Array.from({ length: Math.floor(CONCURRENCY / shardWorkers) }, wakeRemaining));
     };
-    const work = async (): Promise<void> => {
+    const sweepShards = async (): Promise<void> => {
       for (const shard of shards) {
-        for (let after: string | undefined; !isOver(); ) {
-          const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE, after);
+        for (let after: string | undefined; !shouldStop(); ) {
+          const page = await store.due(consumer, shard, SWEEP_GRACE_MS, PAGE_SIZE, after);
           await wakeAll(page.items);
           after = page.next;
           if (after === undefined) break;
         }
       }
     };
-    await Promise.all(Array.from({ length: shardWorkers }, work));
-    total.isWhole = !isOver();
-    if (total.isWhole) await reportOpen(store, context, clock.now());
+    await Promise.all(Array.from({ length: shardWorkers }, sweepShards));
+    total.isWhole = !shouldStop();
+    if (total.isWhole) await reportOldestUnfinished(store, context, clock.now());
     return total;
   };
 }

@@ -1,6 +1,6 @@
 /** Reads choreography traces: the tree of messages in one business action, and the actions that have not ended. */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { checkOptions, duration, port, required, text, whole } from '../core/options.ts';
+import { checkOptions, duration, port, required, text, integer } from '../core/options.ts';
 import type { TraceEnd, TraceRow, TraceStore } from './saga-traces.ts';
 
 /** A handled message, with the messages that it caused. */
@@ -50,8 +50,8 @@ export type Traces = Readonly<{
   open(options: OpenOptions): Promise<Readonly<{ open: readonly OpenTrace[]; nextPageToken?: string }>>;
 }>;
 
-const PAGE = 100;
-const LARGEST_PAGE = 500;
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 500;
 
 /**
  * Creates a reader for choreography traces. Throws ConfigError `INVALID_OPTION` for an invalid store. Reads reject with
@@ -80,10 +80,10 @@ export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Tra
     async open(options) {
       checkOptions<OpenOptions>(options, {
         olderThan: required(duration),
-        pageSize: whole(1, LARGEST_PAGE),
+        pageSize: integer(1, MAX_PAGE_SIZE),
         pageToken: text,
       });
-      const { olderThan, pageSize = PAGE, pageToken } = options;
+      const { olderThan, pageSize = DEFAULT_PAGE_SIZE, pageToken } = options;
       const { items, next } = await store.open(toMilliseconds(olderThan, 'olderThan'), pageSize, pageToken);
       const open = items.map(({ correlationId, beganAtMs = 0 }) => ({
         correlationId,
@@ -96,17 +96,19 @@ export function sagaTraces(store: Pick<TraceStore<never>, 'read' | 'open'>): Tra
 
 /** Builds the tree by causation. Each row appears once, even if the causes form a cycle. */
 function treeOf(rows: readonly TraceRow[]): readonly TraceNode[] {
-  const known = new Set(rows.map(({ dedupId }) => dedupId));
-  const shown = new Set<TraceRow>();
+  const tracedIds = new Set(rows.map(({ dedupId }) => dedupId));
+  const visited = new Set<TraceRow>();
   const nodeOf = (row: TraceRow): TraceNode => {
-    shown.add(row);
-    const following = rows.filter((other) => other.causationId === row.dedupId && !shown.has(other));
+    visited.add(row);
+    const causedRows = rows.filter(
+      (candidate) => candidate.causationId === row.dedupId && !visited.has(candidate),
+    );
     const { consumer, dedupId, outcome, sent, atMs } = row;
-    const own = following.filter((other) => !shown.has(other)).map(nodeOf);
-    return { consumer, dedupId, outcome, sent, at: new Date(Number(atMs)), caused: own };
+    const children = causedRows.filter((candidate) => !visited.has(candidate)).map(nodeOf);
+    return { consumer, dedupId, outcome, sent, at: new Date(Number(atMs)), caused: children };
   };
-  const roots = rows.filter(({ causationId }) => causationId === undefined || !known.has(causationId));
+  const roots = rows.filter(({ causationId }) => causationId === undefined || !tracedIds.has(causationId));
   const trees = roots.map(nodeOf);
-  for (const row of rows) if (!shown.has(row)) trees.push(nodeOf(row));
+  for (const row of rows) if (!visited.has(row)) trees.push(nodeOf(row));
   return trees;
 }

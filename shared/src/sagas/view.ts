@@ -9,7 +9,7 @@ import {
   type StepStatus,
   stepOf,
 } from './instance.ts';
-import { printableValueOf } from './json.ts';
+import { parsePrintableJson } from './json.ts';
 
 /** One step of an instance, for an operator. */
 export type SagaStepView = Readonly<{
@@ -83,7 +83,7 @@ export function viewOf(instance: Instance): SagaView {
     problems,
     isLate: late === true,
     ...(reason !== undefined && { reason }),
-    data: printableValueOf(data),
+    data: parsePrintableJson(data),
     steps: plan.map(({ name, kind, group, topic }) => {
       const { attempt, sentAtMs, reply, problem } = stepOf(steps, name);
       return {
@@ -94,7 +94,7 @@ export function viewOf(instance: Instance): SagaView {
         status: statusOf(instance, name),
         attempt,
         ...(typeof sentAtMs === 'number' && { sentAt: new Date(sentAtMs) }),
-        ...(reply !== undefined && reply !== '' && { reply: printableValueOf(reply) }),
+        ...(reply !== undefined && reply !== '' && { reply: parsePrintableJson(reply) }),
         ...(problem !== undefined && { problem }),
       };
     }),

@@ -6,7 +6,7 @@ import { ATTRIBUTE } from '../core/attributes.ts';
 import { hashOf } from '../core/hash.ts';
 import { debounceTimeAttribute } from '../publish/position.ts';
 import type { Delayed } from '../tasks/task-body.ts';
-import { begun, givenWay, redelivered, type Rule, type ScheduleRule } from './decide.ts';
+import { createEntry, replacementEffects, decideRedelivery, type Rule, type ScheduleRule } from './decide.ts';
 import {
   type Burst,
   compareVersions,
@@ -40,38 +40,42 @@ const SEEN_RETENTION_MS = 8 * 86_400_000;
 /** A newer message joins a burst that is still waiting. Once the burst is being delivered, it starts a new one. */
 export const joinBurst =
   (arrival: Arrival, { waitMs, maxWaitMs }: BurstWindow): ScheduleRule =>
-  (asked) =>
+  (request) =>
   (entry, nowMs) => {
-    const isSame = entry !== undefined && compareVersions(asked.version, entry.version) === 0;
-    if (isSame && entry.state !== 'refused') return redelivered(entry);
-    const before = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
-    const others = before.filter(({ id }) => id !== arrival.copyId);
-    const isCopy = others.length < before.length;
-    const own = arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
-    if (entry !== undefined && !isSame) {
+    const isSameVersion = entry !== undefined && compareVersions(request.version, entry.version) === 0;
+    if (isSameVersion && entry.state !== 'refused') return decideRedelivery(entry);
+    const recentlySeen = (entry?.burst?.seen ?? []).filter(({ atMs }) => nowMs - atMs < SEEN_RETENTION_MS);
+    const otherMessages = recentlySeen.filter(({ id }) => id !== arrival.copyId);
+    const isCopy = otherMessages.length < recentlySeen.length;
+    const arrivalRecord = arrival.copyId === undefined ? [] : [{ id: arrival.copyId, atMs: nowMs }];
+    if (entry !== undefined && !isSameVersion) {
       // Desk also resends late copies of older messages, and their positions are too high.
       const isOlder = arrival.rank?.by !== 'version' && isSuperseded(entry, arrival);
       if (isCopy && (isPending(entry) || !arrival.isResent || isOlder)) return { answer: 'settled' };
       if (!isNewer(arrival, entry)) {
-        if (isCopy || own.length === 0) return { answer: 'stale' };
+        if (isCopy || arrivalRecord.length === 0) return { answer: 'stale' };
         // An older message is recorded too, because its copy can have a later publish time.
-        const seen = before.toSpliced(-1, 0, ...own).slice(-MAX_SEEN);
+        const seen = recentlySeen.toSpliced(-1, 0, ...arrivalRecord).slice(-MAX_SEEN);
         return { answer: 'stale', entry: { ...entry, burst: { ...burstOf(entry), seen } } };
       }
     }
-    const seen = [...others, ...own].slice(-MAX_SEEN);
+    const seen = [...otherMessages, ...arrivalRecord].slice(-MAX_SEEN);
     const position = positionAfter(arrival.position, entry && burstOf(entry).position);
     const openDeadlineMs = entry?.state === 'scheduled' ? entry.burstDeadlineMs : undefined;
     const burstDeadlineMs = Math.min(openDeadlineMs ?? Infinity, Math.ceil(nowMs + maxWaitMs));
     const dueTimeMs = Math.min(Math.ceil(nowMs + waitMs), burstDeadlineMs);
     // The wait does not age a message, but the time that it spent in a backlog does.
     const ageStartMs = Math.min(dueTimeMs, arrival.ageStartMs + waitMs);
-    const delayed = retimed(asked.delayed, dueTimeMs, ageStartMs, position);
+    const delayed = withDueTime(request.delayed, dueTimeMs, ageStartMs, position);
     const burst = { position, seen, ...(arrival.rank && { rank: arrival.rank }) };
-    const fresh = { ...begun({ ...asked, delayed }, 'scheduled', nowMs, entry), burstDeadlineMs, burst };
+    const newEntry = {
+      ...createEntry({ ...request, delayed }, 'scheduled', nowMs, entry),
+      burstDeadlineMs,
+      burst,
+    };
     // A burst that is being delivered is not replaced: its run still needs the payload, and releases it.
-    const replaced = entry?.state === 'firing' ? {} : givenWay(entry);
-    return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...replaced };
+    const replaced = entry?.state === 'firing' ? {} : replacementEffects(entry);
+    return { answer: { kind: 'enqueue', entry: newEntry }, entry: newEntry, ...replaced };
   };
 
 /** Whether the message has arrived before, and another message of its key is newer. */
@@ -85,32 +89,34 @@ function isNewer({ position, rank, firstPublishMs }: Arrival, entry: Entry): boo
   if (isCancelled && compareVersions(position, topVersion(entry)) < 0) return false;
   // Between bursts, newest wins compares the versions. It has its own retention, and an operator can reset it.
   if (rank?.by === 'version' && !isPending(entry)) return true;
-  const held = burstOf(entry);
+  const currentBurst = burstOf(entry);
   // A stream forwards a number after all lower ones. So a lower number that was published later restarts the stream.
   const isRestart = rank?.by === 'sequence' && firstPublishMs > entry.atMs;
-  if (rank && held.rank?.scale === rank.scale && held.rank.value !== rank.value && !isRestart)
-    return BigInt(rank.value) > BigInt(held.rank.value);
-  return compareVersions(position, held.position) >= 0;
+  if (rank && currentBurst.rank?.scale === rank.scale && currentBurst.rank.value !== rank.value && !isRestart)
+    return BigInt(rank.value) > BigInt(currentBurst.rank.value);
+  return compareVersions(position, currentBurst.position) >= 0;
 }
 
 /** A message that wins by its rank may have the earlier time. It is moved, so that a key's positions only grow. */
-const positionAfter = (own: Version, previous: Version | undefined): Version =>
-  previous === undefined || compareVersions(own, previous) >= 0 ? own : { ...own, atMs: previous.atMs + 1 };
+const positionAfter = (arrivalPosition: Version, previous: Version | undefined): Version =>
+  previous === undefined || compareVersions(arrivalPosition, previous) >= 0
+    ? arrivalPosition
+    : { ...arrivalPosition, atMs: previous.atMs + 1 };
 
 /** Changes only attributes that the message had room for, so its size stays the same. */
-function retimed(delayed: Delayed, dueTimeMs: number, ageStartMs: number, position: Version): Delayed {
+function withDueTime(delayed: Delayed, dueTimeMs: number, ageStartMs: number, position: Version): Delayed {
   const { attributes } = delayed.message;
   const times = {
     [ATTRIBUTE.deliveredAfter]: new Date(ageStartMs).toISOString(),
     ...debounceTimeAttribute(position.atMs),
   };
-  const present = Object.entries(times).filter(([name]) => name in attributes);
-  const message = { ...delayed.message, attributes: { ...attributes, ...Object.fromEntries(present) } };
+  const existingTimes = Object.entries(times).filter(([name]) => name in attributes);
+  const message = { ...delayed.message, attributes: { ...attributes, ...Object.fromEntries(existingTimes) } };
   return { ...delayed, dueTimeMs, scheduleTimeMs: dueTimeMs, message };
 }
 
 /** Names the entry of a key's started bursts. It is always an ended entry, so it expires and no sweep reads it. */
-export const startedRef = (
+export const startedBurstRef = (
   { consumer, source }: Pick<ScheduleRef, 'consumer' | 'source'>,
   key: string,
 ): ScheduleRef => ({
@@ -127,13 +133,13 @@ export const isOvertaken = (started: Entry | undefined, { latest }: PositionRang
 
 type Lease = Readonly<{ token: string; leaseMs: number }>;
 
-const leased = (entry: Entry, { token, leaseMs }: Lease, nowMs: number): Entry => ({
+const withLease = (entry: Entry, { token, leaseMs }: Lease, nowMs: number): Entry => ({
   ...entry,
   inFlight: [{ token, untilMs: nowMs + leaseMs }],
   atMs: nowMs,
 });
 
-const holds = (entry: Entry | undefined, token: string): entry is Entry =>
+const holdsLease = (entry: Entry | undefined, token: string): entry is Entry =>
   entry?.inFlight?.[0]?.token === token;
 
 /** Takes the key's lease and records the burst as started, in one write. */
@@ -141,8 +147,9 @@ export const startBurst =
   (ref: ScheduleRef, range: PositionRange, lease: Lease): Rule<'started' | 'stale' | 'busy'> =>
   (entry, nowMs) => {
     if (isOvertaken(entry, range)) return { answer: 'stale' };
-    const [run] = entry?.inFlight ?? [];
-    if (run !== undefined && run.token !== lease.token && run.untilMs > nowMs) return { answer: 'busy' };
+    const [currentLease] = entry?.inFlight ?? [];
+    if (currentLease !== undefined && currentLease.token !== lease.token && currentLease.untilMs > nowMs)
+      return { answer: 'busy' };
     const version =
       entry && compareVersions(entry.version, range.earliest) > 0 ? entry.version : range.earliest;
     const started = {
@@ -153,16 +160,16 @@ export const startBurst =
       attempt: 0,
       atMs: nowMs,
     } as const;
-    return { answer: 'started', entry: leased(started, lease, nowMs) };
+    return { answer: 'started', entry: withLease(started, lease, nowMs) };
   };
 
 export const renewBurst =
   (lease: Lease): Rule<'renewed' | 'lost'> =>
   (entry, nowMs) =>
-    holds(entry, lease.token)
-      ? { answer: 'renewed', entry: leased(entry, lease, nowMs) }
+    holdsLease(entry, lease.token)
+      ? { answer: 'renewed', entry: withLease(entry, lease, nowMs) }
       : { answer: 'lost' };
 
 export const endBurst =
   (token: string): Rule<undefined> =>
-  (entry) => ({ answer: undefined, ...(holds(entry, token) && { entry: { ...entry, inFlight: [] } }) });
+  (entry) => ({ answer: undefined, ...(holdsLease(entry, token) && { entry: { ...entry, inFlight: [] } }) });

@@ -12,7 +12,7 @@ import {
   isPending,
   isInFlight,
   type LedgerTimes,
-  runsLeftBy,
+  leasesToCarryOver,
   type ScheduleRef,
   sweepAtMs,
   topVersion,
@@ -31,28 +31,28 @@ export type Decision<Answer> = Readonly<{
 
 export type Rule<Answer> = (entry: Entry | undefined, nowMs: number) => Decision<Answer>;
 
-type Writer = Readonly<{ ref: ScheduleRef; version: Version }>;
+type VersionedRef = Readonly<{ ref: ScheduleRef; version: Version }>;
 /** `generation` is random and made before the first run of the rule. */
-type NewSchedule = Writer & Readonly<{ generation: string; delayed: Delayed }>;
+type NewSchedule = VersionedRef & Readonly<{ generation: string; delayed: Delayed }>;
 
 /** `enqueue` means that the caller must create the entry's task. `settled` means that nothing is left to do. */
 export type Scheduled = Readonly<{ kind: 'enqueue'; entry: Entry }> | 'settled' | 'stale';
 
-export type ScheduleRule = (asked: NewSchedule) => Rule<Scheduled>;
+export type ScheduleRule = (request: NewSchedule) => Rule<Scheduled>;
 
 /** Schedules a message, unless its key has a newer change. */
-export const scheduleByMessage: ScheduleRule = (asked) => (entry, nowMs) => {
-  const order = entry === undefined ? 1 : compareVersions(asked.version, topVersion(entry));
+export const scheduleByMessage: ScheduleRule = (request) => (entry, nowMs) => {
+  const order = entry === undefined ? 1 : compareVersions(request.version, topVersion(entry));
   // A refused message may not have been dead-lettered yet, so it is scheduled again.
-  if (entry !== undefined && order === 0 && entry.state !== 'refused') return redelivered(entry);
+  if (entry !== undefined && order === 0 && entry.state !== 'refused') return decideRedelivery(entry);
   if (order < 0) return { answer: 'stale' };
   // This also replaces a firing entry. A publisher cannot be told that it was too late, so both messages are delivered.
-  const fresh = begun(asked, 'scheduled', nowMs, entry);
-  return { answer: { kind: 'enqueue', entry: fresh }, entry: fresh, ...givenWay(entry) };
+  const newEntry = createEntry(request, 'scheduled', nowMs, entry);
+  return { answer: { kind: 'enqueue', entry: newEntry }, entry: newEntry, ...replacementEffects(entry) };
 };
 
 /** The task of a redelivered message may be missing, and must get the same name. */
-export const redelivered = (entry: Entry): Decision<Scheduled> => ({
+export const decideRedelivery = (entry: Entry): Decision<Scheduled> => ({
   answer:
     entry.state === 'scheduled' || entry.state === 'unscheduled' ? { kind: 'enqueue', entry } : 'settled',
 });
@@ -64,15 +64,15 @@ const isNewSchedule = ({ answer, entry }: Decision<Scheduled>): boolean =>
  * A dry run of `rule`, for a message whose payload must be stored first. Returns `needed` if it would schedule the
  * message. `after` is the generation of a refused entry with the same version, or empty.
  */
-export const lookByMessage =
+export const previewSchedule =
   (
-    asked: NewSchedule,
+    request: NewSchedule,
     rule = scheduleByMessage,
   ): Rule<Scheduled | Readonly<{ kind: 'needed'; after: string }>> =>
   (entry, nowMs) => {
-    const decision = rule(asked)(entry, nowMs);
+    const decision = rule(request)(entry, nowMs);
     if (!isNewSchedule(decision)) return decision;
-    return { answer: { kind: 'needed', after: refusedBefore(entry, asked.version) } };
+    return { answer: { kind: 'needed', after: rejectedGenerationOf(entry, request.version) } };
   };
 
 /**
@@ -80,45 +80,50 @@ export const lookByMessage =
  * message, because their shared payload is about to be marked as done.
  */
 export const scheduleStored =
-  (asked: NewSchedule, after: string, rule = scheduleByMessage): Rule<Scheduled | 'again'> =>
+  (request: NewSchedule, rejectedGeneration: string, rule = scheduleByMessage): Rule<Scheduled | 'again'> =>
   (entry, nowMs) => {
-    const decision = rule(asked)(entry, nowMs);
-    const isSame = !isNewSchedule(decision) || refusedBefore(entry, asked.version) === after;
-    return isSame ? decision : { answer: 'again' };
+    const decision = rule(request)(entry, nowMs);
+    const isUnchanged =
+      !isNewSchedule(decision) || rejectedGenerationOf(entry, request.version) === rejectedGeneration;
+    return isUnchanged ? decision : { answer: 'again' };
   };
 
-const refusedBefore = (entry: Entry | undefined, version: Version): string =>
+const rejectedGenerationOf = (entry: Entry | undefined, version: Version): string =>
   entry !== undefined && compareVersions(version, topVersion(entry)) === 0 ? entry.generation : '';
 
 /** Applies a cancel message. For an unknown key, it writes a tombstone that blocks older messages. */
 export const cancelByMessage =
-  (asked: Writer & Readonly<{ generation: string }>): Rule<'cancelled' | 'tooLate' | 'stale'> =>
+  (request: VersionedRef & Readonly<{ generation: string }>): Rule<'cancelled' | 'tooLate' | 'stale'> =>
   (entry, nowMs) => {
-    if (entry !== undefined && compareVersions(asked.version, topVersion(entry)) <= 0) {
+    if (entry !== undefined && compareVersions(request.version, topVersion(entry)) <= 0) {
       return { answer: 'stale' };
     }
-    return cancelled(entry, asked, nowMs);
+    return cancelEntry(entry, request, nowMs);
   };
 
-export type Answered<Done extends string> = Done | 'tooLate' | 'superseded';
+export type ChangeResult<Done extends string> = Done | 'tooLate' | 'superseded';
 
 /** Schedules inside the caller's transaction. Writes nothing if a publish is in flight. */
-export const putByProgram =
-  (asked: NewSchedule): Rule<Answered<'scheduled'>> =>
+export const scheduleInTransaction =
+  (request: NewSchedule): Rule<ChangeResult<'scheduled'>> =>
   (entry, nowMs) => {
-    const ran = rerun(entry, asked.version);
-    if (ran !== undefined) return { answer: ran === 'mine' ? 'scheduled' : ran };
+    const rerunResult = detectRerun(entry, request.version);
+    if (rerunResult !== undefined) return { answer: rerunResult === 'mine' ? 'scheduled' : rerunResult };
     if (entry?.state === 'firing' || isInFlight(entry, nowMs)) return { answer: 'tooLate' };
-    return { answer: 'scheduled', entry: begun(asked, 'unscheduled', nowMs), ...givenWay(entry) };
+    return {
+      answer: 'scheduled',
+      entry: createEntry(request, 'unscheduled', nowMs),
+      ...replacementEffects(entry),
+    };
   };
 
-export const cancelByProgram =
-  (asked: Writer & Readonly<{ generation: string }>): Rule<Answered<'cancelled'>> =>
+export const cancelInTransaction =
+  (request: VersionedRef & Readonly<{ generation: string }>): Rule<ChangeResult<'cancelled'>> =>
   (entry, nowMs) => {
-    const ran = rerun(entry, asked.version);
-    if (ran === 'mine') return { answer: isInFlight(entry, nowMs) ? 'tooLate' : 'cancelled' };
-    if (ran !== undefined) return { answer: ran };
-    return cancelled(entry, asked, nowMs);
+    const rerunResult = detectRerun(entry, request.version);
+    if (rerunResult === 'mine') return { answer: isInFlight(entry, nowMs) ? 'tooLate' : 'cancelled' };
+    if (rerunResult !== undefined) return { answer: rerunResult };
+    return cancelEntry(entry, request, nowMs);
   };
 
 /**
@@ -128,16 +133,16 @@ export const cancelByProgram =
  */
 export const move =
   (
-    asked: Readonly<{ from: string; generation: string; delayed: Delayed | undefined }>,
+    request: Readonly<{ from: string; generation: string; delayed: Delayed | undefined }>,
     times: LedgerTimes,
-  ): Rule<Answered<'moved'>> =>
+  ): Rule<ChangeResult<'moved'>> =>
   (entry, nowMs) => {
-    const { from, generation, delayed } = asked;
+    const { from, generation, delayed } = request;
     if (entry?.generation === generation) return { answer: 'moved' };
     if (entry?.generation !== from || entry.state === 'cancelled') return { answer: 'superseded' };
     if (entry.state === 'firing' || entry.delayed === undefined || delayed === undefined)
       return { answer: 'tooLate' };
-    const moved = begun({ ...entry, generation, delayed }, 'unscheduled', nowMs, entry);
+    const moved = createEntry({ ...entry, generation, delayed }, 'unscheduled', nowMs, entry);
     // No process is about to create its task, so the sweep need not wait the grace that a program gets.
     const atMs = nowMs - times.unscheduledGraceMs;
     return { answer: 'moved', entry: { ...moved, atMs }, ...releasedBy(entry.delayed) };
@@ -196,9 +201,9 @@ export const markDelivered =
     if (entry?.inFlight?.some((run) => run.token === token)) {
       return { answer: 'movedOn', entry: { ...entry, inFlight } };
     }
-    const isMine = entry?.generation === generation && entry.firing?.token === token;
-    if (!isMine || entry.state !== 'firing') return { answer: 'movedOn' };
-    return { answer: 'delivered', ...ended(entry, 'delivered', nowMs) };
+    const holdsLease = entry?.generation === generation && entry.firing?.token === token;
+    if (!holdsLease || entry.state !== 'firing') return { answer: 'movedOn' };
+    return { answer: 'delivered', ...endEntry(entry, 'delivered', nowMs) };
   };
 
 const markEnded =
@@ -206,7 +211,7 @@ const markEnded =
   ({ generation }: Readonly<{ generation: string }>): Rule<State | 'movedOn'> =>
   (entry, nowMs) => {
     if (entry?.generation !== generation || !isPending(entry)) return { answer: 'movedOn' };
-    return { answer: state, ...ended(entry, state, nowMs) };
+    return { answer: state, ...endEntry(entry, state, nowMs) };
   };
 
 /** Records that the message was dead-lettered. */
@@ -215,13 +220,13 @@ export const markDeadLettered = markEnded('deadLettered');
  * Records that the queue permanently rejected the task. The dead letter is still pending, so a redelivery is not a
  * duplicate.
  */
-export const markRefused = markEnded('refused');
+export const markRejected = markEnded('refused');
 
-type OfGeneration = Readonly<{ generation: string }>;
+type GenerationRef = Readonly<{ generation: string }>;
 
-/** Like `markRefused`, but keeps the message, because there is no delivery that could dead-letter it. */
-export const markRefusedKept =
-  ({ generation }: OfGeneration): Rule<'refused' | 'movedOn'> =>
+/** Like `markRejected`, but keeps the message, because there is no delivery that could dead-letter it. */
+export const markRejectedKeepingMessage =
+  ({ generation }: GenerationRef): Rule<'refused' | 'movedOn'> =>
   (entry, nowMs) => {
     if (entry?.generation !== generation || !isPending(entry)) return { answer: 'movedOn' };
     const { firing: _, ...rest } = entry;
@@ -233,8 +238,8 @@ export const reopen: Rule<Readonly<{ kind: 'reopened'; entry: Entry }> | 'notRef
   if (entry?.state !== 'refused' || entry.delayed === undefined) return { answer: 'notRefused' };
   // Use a new task name, because the queue may remember the rejected one.
   const attempt = entry.attempt + 1;
-  const opened: Entry = { ...entry, state: 'unscheduled', attempt, atMs: nowMs };
-  return { answer: { kind: 'reopened', entry: opened }, entry: opened };
+  const reopened: Entry = { ...entry, state: 'unscheduled', attempt, atMs: nowMs };
+  return { answer: { kind: 'reopened', entry: reopened }, entry: reopened };
 };
 
 /** Recovers an overdue entry. A lost task gets a new name. An unconfirmed task keeps its name, because it may exist. */
@@ -249,7 +254,7 @@ export const recover =
   };
 
 /** Postpones an entry whose task the sweep could not create. The task name stays the same. */
-export const markTried =
+export const recordFailedSweep =
   (times: LedgerTimes): Rule<'marked' | 'movedOn'> =>
   (entry, nowMs) => {
     // `recover` has already postponed an entry whose task was lost.
@@ -259,20 +264,20 @@ export const markTried =
     return { answer: 'marked', entry: { ...entry, tried } };
   };
 
-export function begun(
+export function createEntry(
   { ref, version, generation, delayed }: NewSchedule,
   state: 'scheduled' | 'unscheduled',
   nowMs: number,
-  before?: Entry,
+  previous?: Entry,
 ): Entry & Readonly<{ delayed: Delayed }> {
-  const inFlight = before === undefined ? [] : runsLeftBy(before, nowMs);
-  const fresh = { ref, version, state, generation, attempt: 0, dueTimeMs: delayed.dueTimeMs, delayed };
-  return { ...fresh, ...(inFlight.length > 0 && { inFlight }), atMs: nowMs };
+  const inFlight = previous === undefined ? [] : leasesToCarryOver(previous, nowMs);
+  const newEntry = { ref, version, state, generation, attempt: 0, dueTimeMs: delayed.dueTimeMs, delayed };
+  return { ...newEntry, ...(inFlight.length > 0 && { inFlight }), atMs: nowMs };
 }
 
-function cancelled(
+function cancelEntry(
   entry: Entry | undefined,
-  { ref, version, generation }: Writer & Readonly<{ generation: string }>,
+  { ref, version, generation }: VersionedRef & Readonly<{ generation: string }>,
   nowMs: number,
 ): Decision<'cancelled' | 'tooLate'> {
   if (entry === undefined) {
@@ -285,13 +290,13 @@ function cancelled(
     // The entry must outlive older messages that may still arrive.
     return { answer: 'tooLate', entry: { ...entry, floor: version, atMs: nowMs } };
   }
-  const { entry: over, ...rest } = ended(entry, 'cancelled', nowMs);
+  const { entry: cancelledEntry, ...rest } = endEntry(entry, 'cancelled', nowMs);
   // The current schedule is canceled, but a schedule that it replaced may still be publishing.
   const answer = isInFlight(entry, nowMs) ? 'tooLate' : 'cancelled';
-  return { answer, entry: { ...over, version }, ...rest };
+  return { answer, entry: { ...cancelledEntry, version }, ...rest };
 }
 
-function ended(
+function endEntry(
   entry: Entry,
   state: Entry['state'],
   nowMs: number,
@@ -301,14 +306,19 @@ function ended(
 }
 
 /** Detects a transaction that is retried after its commit succeeded, and whether a newer change has won since. */
-function rerun(entry: Entry | undefined, version: Version): 'mine' | 'tooLate' | 'superseded' | undefined {
+function detectRerun(
+  entry: Entry | undefined,
+  version: Version,
+): 'mine' | 'tooLate' | 'superseded' | undefined {
   if (entry === undefined) return undefined;
   if (compareVersions(entry.version, version) === 0) return 'mine';
   if (entry.floor !== undefined && compareVersions(entry.floor, version) === 0) return 'tooLate';
   return compareVersions(topVersion(entry), version) > 0 ? 'superseded' : undefined;
 }
 
-export const givenWay = (entry: Entry | undefined): Pick<Decision<never>, 'released' | 'replaced'> =>
+export const replacementEffects = (
+  entry: Entry | undefined,
+): Pick<Decision<never>, 'released' | 'replaced'> =>
   entry === undefined ? {} : { ...releasedBy(entry.delayed), ...(isPending(entry) && { replaced: true }) };
 
 const releasedBy = (delayed: Delayed | undefined): Pick<Decision<never>, 'released'> =>

@@ -45,7 +45,7 @@ export type EntryState =
   | 'cancelled';
 
 /** A republisher's lease on an entry. */
-export type Run = Readonly<{ token: string; untilMs: number }>;
+export type PublishLease = Readonly<{ token: string; untilMs: number }>;
 
 /** A newest-wins version or a sequence number. It orders two debounced messages if their `scale` is the same. */
 export type Rank = Readonly<{
@@ -85,9 +85,9 @@ export type Entry = Readonly<{
   burstDeadlineMs?: number;
   /** Set only by debounce. An older release removes it when it writes the entry. */
   burst?: Burst;
-  firing?: Run;
+  firing?: PublishLease;
   /** The leases of schedules that were replaced while firing, and that may still publish. */
-  inFlight?: readonly Run[];
+  inFlight?: readonly PublishLease[];
   /** The store's time of the last schedule, attempt or end. */
   atMs: number;
 }>;
@@ -123,11 +123,11 @@ export const entryId = ({ consumer, source, key, identity }: ScheduleRef): strin
  * Returns a negative number, zero or a positive number. Shorter IDs sort first, because message IDs are increasing
  * numbers.
  */
-export function compareVersions(one: Version, other: Version): number {
-  if (one.atMs !== other.atMs) return one.atMs - other.atMs;
-  if (one.id.length !== other.id.length) return one.id.length - other.id.length;
-  if (one.id === other.id) return 0;
-  return one.id < other.id ? -1 : 1;
+export function compareVersions(left: Version, right: Version): number {
+  if (left.atMs !== right.atMs) return left.atMs - right.atMs;
+  if (left.id.length !== right.id.length) return left.id.length - right.id.length;
+  if (left.id === right.id) return 0;
+  return left.id < right.id ? -1 : 1;
 }
 
 /** Returns the version that a change must exceed. */
@@ -145,36 +145,38 @@ export const isPending = ({ state }: Pick<Entry, 'state'>): boolean =>
   state === 'unscheduled' || state === 'scheduled' || state === 'firing';
 
 /** The default and maximum time limit of a publish. A publish can start just before its lease expires. */
-export const PUBLISH_MS = 30_000;
+export const PUBLISH_TIMEOUT_MS = 30_000;
 
 /** Returns the runs of replaced schedules that may still publish. */
-const runsInFlight = ({ inFlight = [] }: Entry, nowMs: number): readonly Run[] =>
+const activeLeases = ({ inFlight = [] }: Entry, nowMs: number): readonly PublishLease[] =>
   inFlight.filter(({ untilMs }) => untilMs > nowMs);
 
 export const isInFlight = (entry: Entry | undefined, nowMs: number): boolean =>
-  entry !== undefined && runsInFlight(entry, nowMs).length > 0;
+  entry !== undefined && activeLeases(entry, nowMs).length > 0;
 
 /** Returns the runs that a replacement of this entry must track. */
-export function runsLeftBy(entry: Entry, nowMs: number): readonly Run[] {
+export function leasesToCarryOver(entry: Entry, nowMs: number): readonly PublishLease[] {
   const { state, firing } = entry;
-  const own =
-    state === 'firing' && firing !== undefined ? [{ ...firing, untilMs: firing.untilMs + PUBLISH_MS }] : [];
-  return runsInFlight({ ...entry, inFlight: [...(entry.inFlight ?? []), ...own] }, nowMs);
+  const firingLease =
+    state === 'firing' && firing !== undefined
+      ? [{ ...firing, untilMs: firing.untilMs + PUBLISH_TIMEOUT_MS }]
+      : [];
+  return activeLeases({ ...entry, inFlight: [...(entry.inFlight ?? []), ...firingLease] }, nowMs);
 }
 
 const MAX_DOUBLINGS = 7;
 
-const grown = (minMs: number, times: number): number =>
+const backoffMs = (minMs: number, times: number): number =>
   pauseAfter(times + 1, { minMs, maxMs: minMs * 2 ** MAX_DOUBLINGS });
 
 /** Returns the time at which the sweep must check the entry, or undefined if it has ended. */
 export function sweepAtMs(entry: Entry, times: LedgerTimes): number | undefined {
   const { state, atMs, attempt, firing, tried, dueTimeMs = atMs } = entry;
-  const lostGraceMs = grown(times.lostGraceMs, attempt);
+  const lostGraceMs = backoffMs(times.lostGraceMs, attempt);
   switch (state) {
     case 'unscheduled':
       if (tried === undefined) return atMs + times.unscheduledGraceMs;
-      return tried.atMs + grown(times.unscheduledGraceMs, tried.times);
+      return tried.atMs + backoffMs(times.unscheduledGraceMs, tried.times);
     case 'scheduled':
       return Math.max(dueTimeMs, atMs) + lostGraceMs;
     case 'firing':

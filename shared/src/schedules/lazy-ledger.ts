@@ -5,7 +5,7 @@
 import { loadOnce } from '../async/load-once.ts';
 import { type Ledger, LEDGER_TIMES } from './ledger.ts';
 import { callable, checkOptions, isObject } from '../core/options.ts';
-import { SHARDS, someShards } from '../core/shards.ts';
+import { DEFAULT_SHARDS, shardCount } from '../core/shards.ts';
 import { findUnmigrated, type MigrationCheck, withMigrationCheck } from '../core/unmigrated.ts';
 
 export type LazyLedgerOptions = Readonly<{
@@ -25,18 +25,18 @@ export type LazyLedgerOptions = Readonly<{
  */
 export function lazyLedger(load: () => Promise<Ledger>, options: LazyLedgerOptions = {}): Ledger {
   callable('load', load);
-  checkOptions<LazyLedgerOptions>(options, { times: isObject, shards: someShards });
-  const { times = LEDGER_TIMES, shards = SHARDS } = options;
-  const loaded = loadOnce(load);
-  const check: MigrationCheck = async (consumer) => findUnmigrated(await loaded(), consumer);
+  checkOptions<LazyLedgerOptions>(options, { times: isObject, shards: shardCount });
+  const { times = LEDGER_TIMES, shards = DEFAULT_SHARDS } = options;
+  const getLedger = loadOnce(load);
+  const check: MigrationCheck = async (consumer) => findUnmigrated(await getLedger(), consumer);
   return withMigrationCheck<Ledger>(check, {
     times,
     shards,
-    change: async (id, rule) => (await loaded()).change(id, rule),
-    read: async (id) => (await loaded()).read(id),
-    due: async (...asked) => (await loaded()).due(...asked),
-    defer: async (...asked) => (await loaded()).defer(...asked),
-    pending: async (consumer) => (await loaded()).pending(consumer),
-    list: async (query) => (await loaded()).list(query),
+    change: async (id, rule) => (await getLedger()).change(id, rule),
+    read: async (id) => (await getLedger()).read(id),
+    due: async (...args) => (await getLedger()).due(...args),
+    defer: async (...args) => (await getLedger()).defer(...args),
+    pending: async (consumer) => (await getLedger()).pending(consumer),
+    list: async (query) => (await getLedger()).list(query),
   });
 }

@@ -2,7 +2,7 @@
 import type { Decision, Rule } from './decide.ts';
 import type { Entry, LedgerTimes } from './entry.ts';
 
-export type Found = Readonly<{
+export type EntryRead = Readonly<{
   entry: Entry | undefined;
   /** The store's time of the read, in milliseconds since the epoch. */
   nowMs: number;
@@ -41,7 +41,7 @@ export type Ledger = Readonly<{
    */
   change<Answer>(id: string, rule: Rule<Answer>): Promise<Decision<Answer>>;
   /** Reads an entry. Rejects with the same errors as `change`. */
-  read(id: string): Promise<Found>;
+  read(id: string): Promise<EntryRead>;
   /** The number of shards, which are numbered from 0. All writers and sweeps must use the same value. */
   shards: number;
   /** Returns the entries of a consumer's shard that the sweep must check, oldest first. */
@@ -61,7 +61,7 @@ export type Ledger = Readonly<{
 export type TransactionalLedger<Transaction> = Ledger &
   Readonly<{
     /** Call it before the transaction's first write. */
-    readIn(transaction: Transaction, id: string): Promise<Found>;
+    readIn(transaction: Transaction, id: string): Promise<EntryRead>;
     writeIn(transaction: Transaction, id: string, entry: Entry): void;
   }>;
 

@@ -3,13 +3,13 @@
  * transaction object.
  */
 import { type Clock, systemClock } from '../core/clock.ts';
-import { refused, TransientError } from '../core/errors.ts';
+import { optionError, TransientError } from '../core/errors.ts';
 import { type Entry, expiresAtMs, type LedgerTimes, sweepAtMs } from './entry.ts';
-import { type Found, LEDGER_TIMES, type Page, type TransactionalLedger } from './ledger.ts';
+import { type EntryRead, LEDGER_TIMES, type Page, type TransactionalLedger } from './ledger.ts';
 import { propertyOf } from '../core/shown-value.ts';
-import { SHARDS, someShards } from '../core/shards.ts';
-import { dueRange, isListed, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
-import { checkOptions, clock as aClock, type Shape, objectOf, whole } from '../core/options.ts';
+import { DEFAULT_SHARDS, shardCount } from '../core/shards.ts';
+import { dueRange, matchesDueFilter, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
+import { checkOptions, clock as aClock, type Shape, objectOf, integer } from '../core/options.ts';
 
 type MemoryLedgerTransaction = Readonly<{
   reads: Map<string, number>;
@@ -35,13 +35,13 @@ export type MemoryLedgerOptions = Readonly<{
 
 type Row = Readonly<{ entry: Entry; revision: number }>;
 
-const ATTEMPTS = 5;
+const MAX_ATTEMPTS = 5;
 
-const TIMES: Shape<LedgerTimes> = {
-  firingLeaseMs: whole(0),
-  unscheduledGraceMs: whole(0),
-  lostGraceMs: whole(0),
-  endedRetentionMs: whole(0),
+const TIMES_SHAPE: Shape<LedgerTimes> = {
+  firingLeaseMs: integer(0),
+  unscheduledGraceMs: integer(0),
+  lostGraceMs: integer(0),
+  endedRetentionMs: integer(0),
 };
 
 /**
@@ -53,18 +53,18 @@ const TIMES: Shape<LedgerTimes> = {
 export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
   checkOptions<MemoryLedgerOptions>(options, {
     clock: aClock,
-    times: objectOf(TIMES),
-    shards: someShards,
+    times: objectOf(TIMES_SHAPE),
+    shards: shardCount,
   });
-  const { clock = systemClock(), times: given = {}, shards = SHARDS } = options;
+  const { clock = systemClock(), times: given = {}, shards = DEFAULT_SHARDS } = options;
   const times = { ...LEDGER_TIMES, ...given };
   const rows = new Map<string, Row>();
   let revisions = 0;
 
-  const row = (id: string): Row | undefined => {
-    const found = rows.get(id);
-    if (found === undefined) return undefined;
-    if ((expiresAtMs(found.entry, times) ?? Infinity) > clock.now()) return found;
+  const liveRow = (id: string): Row | undefined => {
+    const stored = rows.get(id);
+    if (stored === undefined) return undefined;
+    if ((expiresAtMs(stored.entry, times) ?? Infinity) > clock.now()) return stored;
     rows.delete(id);
     return undefined;
   };
@@ -72,40 +72,44 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     revisions += 1;
     rows.set(id, { entry, revision: revisions });
   };
-  const look = (id: string): Found => ({ entry: row(id)?.entry, nowMs: clock.now() });
+  const readEntry = (id: string): EntryRead => ({ entry: liveRow(id)?.entry, nowMs: clock.now() });
 
   /** Sorts by bytes, as Firestore sorts strings. */
-  const inRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Row]> => {
-    const [low, high, last] = [from, to, after].map((text) => Buffer.from(text)) as [Buffer, Buffer, Buffer];
-    const found: { at: Buffer; text: string; item: [string, Row] }[] = [];
+  const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Row]> => {
+    const [low, high, cursor] = [from, to, after].map((text) => Buffer.from(text)) as [
+      Buffer,
+      Buffer,
+      Buffer,
+    ];
+    const matches: { at: Buffer; text: string; item: [string, Row] }[] = [];
     for (const item of rows) {
       const text = sortKeys(item[0], item[1].entry, times, shards)[field];
-      const at = Buffer.from(text ?? '');
-      if (text === null || at.compare(low) < 0 || at.compare(high) >= 0) continue;
-      if (after === '' || at.compare(last) > 0) found.push({ at, text, item });
+      const keyBytes = Buffer.from(text ?? '');
+      if (text === null || keyBytes.compare(low) < 0 || keyBytes.compare(high) >= 0) continue;
+      if (after === '' || keyBytes.compare(cursor) > 0) matches.push({ at: keyBytes, text, item });
     }
-    found.sort((one, other) => one.at.compare(other.at));
-    const page = found.slice(0, limit);
+    matches.sort((left, right) => left.at.compare(right.at));
+    const page = matches.slice(0, limit);
     const next = page.at(-1)?.text;
     const items = page.map(({ item }) => item);
-    return { items, ...(found.length > limit && next !== undefined && { next }) };
+    return { items, ...(matches.length > limit && next !== undefined && { next }) };
   };
 
   return {
     times,
-    entries: () => new Map([...rows.keys()].flatMap((id) => pairOf(id, row(id)))),
+    entries: () => new Map([...rows.keys()].flatMap((id) => pairOf(id, liveRow(id)))),
     async change(id, rule) {
-      const { entry, nowMs } = look(id);
+      const { entry, nowMs } = readEntry(id);
       const decision = rule(entry, nowMs);
       if (decision.entry !== undefined) write(id, decision.entry);
       return decision;
     },
     async read(id) {
-      return look(id);
+      return readEntry(id);
     },
     shards,
     async due(consumer, shard, limit, after) {
-      const { items, ...rest } = inRange(dueRange(consumer, shard, clock.now()), limit, after);
+      const { items, ...rest } = queryRange(dueRange(consumer, shard, clock.now()), limit, after);
       const due = items.map(([id, { entry, revision }]) => ({
         id,
         version: String(revision),
@@ -116,38 +120,43 @@ export function memoryLedger(options: MemoryLedgerOptions = {}): MemoryLedger {
     // In-memory entries are never unreadable.
     defer: async () => {},
     async pending(consumer) {
-      return inRange(pendingRange(consumer), Infinity).items.length;
+      return queryRange(pendingRange(consumer), Infinity).items.length;
     },
     async list(query) {
-      const { items, ...rest } = inRange(listRange(query), query.limit, query.after);
+      const { items, ...rest } = queryRange(listRange(query), query.limit, query.after);
       const entries = items.map(([, { entry }]) => entry);
-      return { items: entries.filter((entry) => isListed(entry, query)), ...rest };
+      return { items: entries.filter((entry) => matchesDueFilter(entry, query)), ...rest };
     },
     async readIn(transaction, id) {
       if (!(propertyOf(transaction, 'reads') instanceof Map)) {
-        throw refused('transaction', transaction, 'the transaction that `transact` passes to its function');
+        throw optionError(
+          'transaction',
+          transaction,
+          'the transaction that `transact` passes to its function',
+        );
       }
-      transaction.reads.set(id, row(id)?.revision ?? 0);
-      return look(id);
+      transaction.reads.set(id, liveRow(id)?.revision ?? 0);
+      return readEntry(id);
     },
     writeIn: (transaction, id, entry) => void transaction.writes.set(id, entry),
     async transact(work) {
       const transaction: MemoryLedgerTransaction = { reads: new Map(), writes: new Map() };
-      for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+      for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
         transaction.reads.clear();
         transaction.writes.clear();
         const result = await work(transaction);
-        if ([...transaction.reads].some(([id, revision]) => (row(id)?.revision ?? 0) !== revision)) continue;
+        if ([...transaction.reads].some(([id, revision]) => (liveRow(id)?.revision ?? 0) !== revision))
+          continue;
         for (const [id, entry] of transaction.writes) write(id, entry);
         return result;
       }
       throw new TransientError(
         'TRANSACTION_CONTENTION',
-        `The transaction conflicted with other writers ${ATTEMPTS} times.`,
+        `The transaction conflicted with other writers ${MAX_ATTEMPTS} times.`,
       );
     },
   };
 }
 
-const pairOf = (id: string, found: Row | undefined): [string, Entry][] =>
-  found === undefined ? [] : [[id, found.entry]];
+const pairOf = (id: string, stored: Row | undefined): [string, Entry][] =>
+  stored === undefined ? [] : [[id, stored.entry]];

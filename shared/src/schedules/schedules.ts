@@ -9,7 +9,7 @@ import { parseDeliveryOptions } from '../core/attributes.ts';
 import { type Clock, systemClock } from '../core/clock.ts';
 import { offload } from '../tasks/claim-check.ts';
 import { composeDelayed } from '../tasks/compose-delayed.ts';
-import { MAX_TASK_BYTES, taskBytes, checkRoom } from '../tasks/task-options.ts';
+import { MAX_TASK_BYTES, checkTaskBytes, checkAboveOverhead } from '../tasks/task-options.ts';
 import type { Delayed } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { ConfigError, PermanentError } from '../core/errors.ts';
@@ -17,15 +17,15 @@ import { byteLength } from '../core/message.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { dedupIdOf } from '../publish/identity.ts';
-import { shownValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/shown-value.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import {
-  type Answered,
-  cancelByProgram,
+  type ChangeResult,
+  cancelInTransaction,
   type Decision,
-  markRefusedKept,
+  markRejectedKeepingMessage,
   markScheduled,
-  putByProgram,
+  scheduleInTransaction,
   reopen,
 } from './decide.ts';
 import { enqueue } from './enqueue.ts';
@@ -38,7 +38,7 @@ import {
   versionAfter,
 } from './entry.ts';
 import type { TransactionalLedger } from './ledger.ts';
-import { type ListOptions, lister, type ScheduleList, type ScheduleView, viewOf } from './views.ts';
+import { type ListOptions, createList, type ScheduleList, type ScheduleView, viewOf } from './views.ts';
 import {
   checkOptions,
   clock as aClock,
@@ -80,7 +80,7 @@ export type ScheduleParts = Omit<
  * already delivered or dead-lettered. `superseded` means that a newer change won while the transaction was retried.
  */
 export type Change<Done extends string> = Readonly<{
-  answer: Answered<Done>;
+  answer: ChangeResult<Done>;
   /**
    * Creates the task. Call it after the transaction commits. If you omit the call or it fails, the sweep creates the
    * task after a minute.
@@ -126,10 +126,10 @@ export type Schedules<Transaction> = Readonly<{
 }>;
 
 /** The identity of one `runTransaction` call, which stays the same when its function is retried. */
-type Attempted = Readonly<{ version: Version; generation: string }>;
+type ChangeIdentity = Readonly<{ version: Version; generation: string }>;
 
 /** The limit of the `scheduleKey` attribute. */
-const KEY_BYTES = 1_024;
+const MAX_KEY_BYTES = 1_024;
 
 /**
  * Schedules messages as part of your own transaction. The client must pass the same transaction object to every retry
@@ -158,31 +158,36 @@ export function schedules<Transaction extends object>(
     consumer: required(name),
     source: required(name),
     topic: required(fullTopic),
-    maxTaskBytes: taskBytes,
+    maxTaskBytes: checkTaskBytes,
     payloads: somePayloads,
   });
   const { clock = systemClock(), consumer, source, topic, payloads } = options;
   const { maxTaskBytes: asked = MAX_TASK_BYTES } = options;
   const maxTaskBytes = Math.min(asked, MAX_ENTRY_BYTES);
-  checkRoom(maxTaskBytes, queue);
-  const attempts = new WeakMap<Transaction, Map<string, Attempted>>();
+  checkAboveOverhead(maxTaskBytes, queue);
+  const identitiesByTransaction = new WeakMap<Transaction, Map<string, ChangeIdentity>>();
 
   const refOf = (key: string): ScheduleRef => {
-    const isKey = typeof key === 'string' && key !== '' && byteLength(key) <= KEY_BYTES && key.isWellFormed();
+    const isKey =
+      typeof key === 'string' && key !== '' && byteLength(key) <= MAX_KEY_BYTES && key.isWellFormed();
     if (isKey) return { consumer, source, key };
     throw new PermanentError(
       'INVALID_MESSAGE',
-      `The schedule key is ${shownValue(key)}. Expected: a well-formed string of 1 to ${KEY_BYTES} bytes.`,
+      `The schedule key is ${formatValue(key)}. Expected: a well-formed string of 1 to ${MAX_KEY_BYTES} bytes.`,
     );
   };
-  const attemptedIn = (transaction: Transaction, id: string, fresh: () => Attempted): Attempted => {
-    const known = attempts.get(transaction) ?? new Map<string, Attempted>();
-    attempts.set(transaction, known);
-    const attempted = known.get(id) ?? fresh();
-    known.set(id, attempted);
-    return attempted;
+  const identityFor = (
+    transaction: Transaction,
+    id: string,
+    createIdentity: () => ChangeIdentity,
+  ): ChangeIdentity => {
+    const identitiesById = identitiesByTransaction.get(transaction) ?? new Map<string, ChangeIdentity>();
+    identitiesByTransaction.set(transaction, identitiesById);
+    const identity = identitiesById.get(id) ?? createIdentity();
+    identitiesById.set(id, identity);
+    return identity;
   };
-  const delayedOf = ({ version, generation }: Attempted, id: string, parts: ScheduleParts) => {
+  const delayedOf = ({ version, generation }: ChangeIdentity, id: string, parts: ScheduleParts) => {
     const message = outgoing(topic, parts, { clock: { now: () => version.atMs } });
     const received = {
       ...message,
@@ -196,70 +201,75 @@ export function schedules<Transaction extends object>(
       throw new PermanentError('INVALID_MESSAGE', text);
     }
     const dedupId = dedupIdOf(received, { source });
-    const place = { key: id, topic, dueTimeMs: deliverAtMs, dedupId, entry: { id, generation } };
-    return composeDelayed(received, place);
+    const delayedParts = { key: id, topic, dueTimeMs: deliverAtMs, dedupId, entry: { id, generation } };
+    return composeDelayed(received, delayedParts);
   };
-  const create = async (id: string, entry: Entry): Promise<void> => {
+  const createTask = async (id: string, entry: Entry): Promise<void> => {
     try {
       await enqueue(queue, clock, entry);
     } catch (error) {
       if (error instanceof PermanentError) {
-        const { answer } = await ledger.change(id, markRefusedKept(entry));
+        const { answer } = await ledger.change(id, markRejectedKeepingMessage(entry));
         if (answer === 'refused') count('schedules', { [ATTR.consumer]: consumer, [ATTR.answer]: answer });
       }
       throw error;
     }
     await ledger.change(id, markScheduled(entry));
   };
-  const after = (id: string, answer: string, entry?: Entry, freed?: Delayed['payload']) => async () => {
-    count('schedules', { [ATTR.consumer]: consumer, [ATTR.answer]: answer });
-    if (entry !== undefined) await create(id, entry);
-    if (freed !== undefined) await payloads?.done(freed);
-  };
+  const createAfterCommit =
+    (id: string, answer: string, entry?: Entry, releasedPayload?: Delayed['payload']) => async () => {
+      count('schedules', { [ATTR.consumer]: consumer, [ATTR.answer]: answer });
+      if (entry !== undefined) await createTask(id, entry);
+      if (releasedPayload !== undefined) await payloads?.done(releasedPayload);
+    };
 
   const reserve = async (transaction: Transaction, key: string): Promise<Slot> => {
     isObject('transaction', transaction);
     const ref = refOf(key);
     const id = entryId(ref);
     const { entry: found, nowMs } = await ledger.readIn(transaction, id);
-    const attempted = attemptedIn(transaction, id, () => ({
+    const identity = identityFor(transaction, id, () => ({
       version: versionAfter(found, nowMs, randomUUID()),
       generation: randomUUID(),
     }));
-    let used = false;
-    const use = (): void => {
-      if (used)
+    let isUsed = false;
+    const markUsed = (): void => {
+      if (isUsed)
         throw new ConfigError(
           'SLOT_USED',
           'This slot was already used. Call put or cancel only once per key in a transaction.',
         );
-      used = true;
+      isUsed = true;
     };
-    const written = <Answer>(decision: Decision<Answer>): Decision<Answer> => {
+    const writeDecision = <Answer>(decision: Decision<Answer>): Decision<Answer> => {
       if (decision.entry !== undefined) ledger.writeIn(transaction, id, decision.entry);
       return decision;
     };
     return {
       found: found && viewOf(found),
       async put(parts) {
-        use();
-        const { delayed, plain } = delayedOf(attempted, id, parts);
-        const rule = (carried: Delayed) =>
-          putByProgram({ ref, ...attempted, delayed: carried })(found, nowMs);
+        markUsed();
+        const { delayed, plain } = delayedOf(identity, id, parts);
+        const rule = (content: Delayed) =>
+          scheduleInTransaction({ ref, ...identity, delayed: content })(found, nowMs);
         if (rule(delayed).entry === undefined) {
           const { answer } = rule(delayed);
-          const isMine = found?.generation === attempted.generation && found.state === 'unscheduled';
-          return { answer, afterCommit: after(id, answer, isMine ? found : undefined) };
+          const isUnscheduledRerun =
+            found?.generation === identity.generation && found.state === 'unscheduled';
+          return {
+            answer,
+            afterCommit: createAfterCommit(id, answer, isUnscheduledRerun ? found : undefined),
+          };
         }
-        const { answer, entry, released } = written(
+        const { answer, entry, released } = writeDecision(
           rule(await offload(delayed, { queue, payloads, maxTaskBytes, plain })),
         );
-        return { answer, afterCommit: after(id, answer, entry, released) };
+        return { answer, afterCommit: createAfterCommit(id, answer, entry, released) };
       },
       cancel() {
-        use();
-        const { answer, released } = written(cancelByProgram({ ref, ...attempted })(found, nowMs));
-        return { answer, afterCommit: after(id, answer, undefined, released) };
+        markUsed();
+        const { answer, released } = writeDecision(cancelInTransaction({ ref, ...identity })(found, nowMs));
+        return { answer, afterCommit: createAfterCommit(id, answer, undefined, released) };
       },
     };
   };
@@ -276,9 +286,9 @@ export function schedules<Transaction extends object>(
       const id = entryId(refOf(key));
       const { answer } = await ledger.change(id, reopen);
       if (answer === 'notRefused') return false;
-      await create(id, answer.entry);
+      await createTask(id, answer.entry);
       return true;
     },
-    list: lister(ledger, consumer, source),
+    list: createList(ledger, consumer, source),
   };
 }

@@ -3,7 +3,7 @@
  * with a hash of the entry's owner. Ended entries have no keys, and refused entries have no sweep key.
  */
 import { hashOf } from '../core/hash.ts';
-import { dueText, dueUntil, LAST, sortedMs } from '../core/shards.ts';
+import { dueIndexKey, dueIndexRange, MAX_CODE_POINT, sortableMs } from '../core/shards.ts';
 import { type Entry, isPending, type LedgerTimes, sweepAtMs } from './entry.ts';
 import type { ListQuery } from './ledger.ts';
 
@@ -18,35 +18,35 @@ export function sortKeys(id: string, entry: Entry, times: LedgerTimes, shards: n
   const { consumer, source, key } = entry.ref;
   const sweepMs = sweepAtMs(entry, times);
   // Pending and refused entries still have their message.
-  const isThere = isPending(entry) || entry.delayed !== undefined;
-  const listed = key === undefined || !isThere ? undefined : scopeOf(consumer, source);
+  const hasMessage = isPending(entry) || entry.delayed !== undefined;
+  const listScope = key === undefined || !hasMessage ? undefined : scopeOf(consumer, source);
   return {
-    sweep: sweepMs === undefined ? null : dueText(id, consumer, sweepMs, shards),
-    byKey: listed === undefined ? null : `${listed}/${key}`,
-    byDueTime: listed === undefined ? null : `${listed}/${sortedMs(entry.dueTimeMs ?? 0)}/${id}`,
+    sweep: sweepMs === undefined ? null : dueIndexKey(id, consumer, sweepMs, shards),
+    byKey: listScope === undefined ? null : `${listScope}/${key}`,
+    byDueTime: listScope === undefined ? null : `${listScope}/${sortableMs(entry.dueTimeMs ?? 0)}/${id}`,
   };
 }
 
 export const dueRange = (consumer: string, shard: number, nowMs: number): Range => ({
   field: 'sweep',
-  ...dueUntil(consumer, shard, nowMs),
+  ...dueIndexRange(consumer, shard, nowMs),
 });
 
 /** The range of all pending entries of a consumer. */
 export const pendingRange = (consumer: string): Range => ({
   field: 'sweep',
   from: `${hashOf(consumer)}/`,
-  to: `${hashOf(consumer)}/${LAST}`,
+  to: `${hashOf(consumer)}/${MAX_CODE_POINT}`,
 });
 
 export function listRange({ consumer, source, prefix, beforeMs }: ListQuery): Range {
   const base = scopeOf(consumer, source);
   if (prefix === '' && beforeMs !== undefined) {
-    return { field: 'byDueTime', from: `${base}/`, to: `${base}/${sortedMs(beforeMs)}` };
+    return { field: 'byDueTime', from: `${base}/`, to: `${base}/${sortableMs(beforeMs)}` };
   }
-  return { field: 'byKey', from: `${base}/${prefix}`, to: `${base}/${prefix}${LAST}` };
+  return { field: 'byKey', from: `${base}/${prefix}`, to: `${base}/${prefix}${MAX_CODE_POINT}` };
 }
 
 /** Applies the due-time filter, which a key range cannot express. */
-export const isListed = (entry: Entry, { beforeMs }: ListQuery): boolean =>
+export const matchesDueFilter = (entry: Entry, { beforeMs }: ListQuery): boolean =>
   beforeMs === undefined || (entry.dueTimeMs ?? 0) < beforeMs;

@@ -12,7 +12,7 @@ import type { SweepContext } from '../core/handler.ts';
 import type { Sweep, Tally } from '../core/sweep.ts';
 import { ATTR, count, gauge, isMeasured } from '../telemetry/instruments.ts';
 import { logUnmigrated } from '../core/unmigrated.ts';
-import { markRefusedKept, markScheduled, markTried, recover } from './decide.ts';
+import { markRejectedKeepingMessage, markScheduled, recordFailedSweep, recover } from './decide.ts';
 import { enqueue } from './enqueue.ts';
 import type { Entry } from './entry.ts';
 import type { DueEntry, Ledger } from './ledger.ts';
@@ -34,7 +34,7 @@ export type ScheduleSweep = Sweep<{
 type Total = Tally<{ refused: number }>;
 
 /** The queue permanently rejected the task of this entry. */
-class Refused extends Error {
+class TaskRejectedError extends Error {
   readonly entry: Entry;
   constructor(entry: Entry, cause: PermanentError) {
     super(cause.message, { cause });
@@ -44,12 +44,12 @@ class Refused extends Error {
 
 /** Concurrent entries, the page size across all shards, and the minimum page size per shard. */
 const CONCURRENCY = 8;
-const PAGES = 200;
-const LEAST_PAGE = 10;
+const TOTAL_PAGE_SIZE = 200;
+const MIN_PAGE_SIZE = 10;
 /** No entry starts this close to the deadline, because an interrupted call costs it an attempt and doubles its wait. */
-const RESERVE_MS = 15_000;
+const DEADLINE_MARGIN_MS = 15_000;
 /** An unreadable entry needs a new deployment, so the sweep postpones it. */
-const UNREADABLE_PAUSE_MS = 600_000;
+const UNREADABLE_POSTPONE_MS = 600_000;
 
 /**
  * Returns a sweep that creates the missing tasks of `context.consumer`. Run it at least every five minutes. It starts
@@ -69,12 +69,12 @@ export function sweepSchedules(
   aQueue('queue', queue);
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
-  const recovered = async (id: string, context: SweepContext): Promise<boolean> => {
+  const recoverEntry = async (id: string, context: SweepContext): Promise<boolean> => {
     const { answer } = await ledger.change(id, recover(ledger.times));
     if (answer === 'movedOn') return false;
     const limits = { deadline: context.deadline, signal: context.signal };
     const { task } = await enqueue(queue, clock, answer.entry, limits).catch((error: unknown) => {
-      throw error instanceof PermanentError ? new Refused(answer.entry, error) : error;
+      throw error instanceof PermanentError ? new TaskRejectedError(answer.entry, error) : error;
     });
     if (answer.entry.state === 'unscheduled') await ledger.change(id, markScheduled(answer.entry));
     const { state, attempt } = answer.entry;
@@ -83,9 +83,13 @@ export function sweepSchedules(
     return true;
   };
   /** Marks the entry as refused. Returns false if the entry has changed or the store is unreachable. */
-  const isMarked = async (id: string, { entry, cause }: Refused, context: SweepContext): Promise<boolean> => {
+  const tryMarkRejected = async (
+    id: string,
+    { entry, cause }: TaskRejectedError,
+    context: SweepContext,
+  ): Promise<boolean> => {
     try {
-      const { answer } = await ledger.change(id, markRefusedKept(entry));
+      const { answer } = await ledger.change(id, markRejectedKeepingMessage(entry));
       if (answer === 'movedOn') return false;
     } catch {
       return false;
@@ -103,29 +107,29 @@ export function sweepSchedules(
     return true;
   };
   /** Moves a failed entry to the back. If that write fails too, the next sweep retries the entry. */
-  const behind = async (item: DueEntry, failure: unknown, context: SweepContext): Promise<void> => {
+  const postponeEntry = async (item: DueEntry, failure: unknown, context: SweepContext): Promise<void> => {
     try {
       if (codeOf(failure) === 'UNREADABLE_ENTRY')
-        await ledger.defer(item, context.consumer, clock.now() + UNREADABLE_PAUSE_MS);
-      else await ledger.change(item.id, markTried(ledger.times));
+        await ledger.defer(item, context.consumer, clock.now() + UNREADABLE_POSTPONE_MS);
+      else await ledger.change(item.id, recordFailedSweep(ledger.times));
     } catch (error) {
       const fields = { entry: item.id, code: codeOf(error), error: textOf(error) };
       context.log.warn('Could not postpone a failed schedule.', fields);
     }
   };
-  const look = async (item: DueEntry, context: SweepContext, total: Total): Promise<void> => {
+  const sweepEntry = async (item: DueEntry, context: SweepContext, total: Total): Promise<void> => {
     const { id } = item;
     total.due += 1;
     try {
-      if (await recovered(id, context)) total.done += 1;
+      if (await recoverEntry(id, context)) total.done += 1;
     } catch (error) {
-      if (error instanceof Refused && (await isMarked(id, error, context))) {
+      if (error instanceof TaskRejectedError && (await tryMarkRejected(id, error, context))) {
         total.refused += 1;
         return;
       }
       total.failed += 1;
-      const reason = error instanceof Refused ? error.cause : error;
-      await behind(item, reason, context);
+      const reason = error instanceof TaskRejectedError ? error.cause : error;
+      await postponeEntry(item, reason, context);
       const fields = { entry: id, code: codeOf(reason), error: textOf(reason) };
       const text = 'Could not create the task of a schedule. A later sweep will retry.';
       reportStall(context.log, 'schedule', text, fields);
@@ -135,29 +139,34 @@ export function sweepSchedules(
   return async (context) => {
     sweepContext('context', context);
     const total: Total = { due: 0, done: 0, failed: 0, isWhole: false, refused: 0 };
-    const startUntil = Math.max(context.deadline - RESERVE_MS, (clock.monotonic() + context.deadline) / 2);
-    const isOver = (): boolean => clock.monotonic() >= startUntil || context.signal.aborted;
-    let listed = 0;
+    const startUntil = Math.max(
+      context.deadline - DEADLINE_MARGIN_MS,
+      (clock.monotonic() + context.deadline) / 2,
+    );
+    const shouldStop = (): boolean => clock.monotonic() >= startUntil || context.signal.aborted;
+    let listedCount = 0;
     /** The cursor of each shard that has more pages. */
-    const open = new Map<number, string | undefined>();
-    for (let shard = 0; shard < ledger.shards; shard += 1) open.set(shard, undefined);
-    const limit = Math.max(Math.ceil(PAGES / ledger.shards), LEAST_PAGE);
+    const cursors = new Map<number, string | undefined>();
+    for (let shard = 0; shard < ledger.shards; shard += 1) cursors.set(shard, undefined);
+    const limit = Math.max(Math.ceil(TOTAL_PAGE_SIZE / ledger.shards), MIN_PAGE_SIZE);
     do {
       const pages = await Promise.all(
-        [...open].map(
+        [...cursors].map(
           async ([shard, after]) => [shard, await ledger.due(context.consumer, shard, limit, after)] as const,
         ),
       );
       // The entries that have waited longest come first, across all shards.
-      const items = pages.flatMap(([, page]) => page.items).toSorted((one, other) => one.dueMs - other.dueMs);
-      listed += items.length;
-      await forEachAtMost(CONCURRENCY, items, (item) => look(item, context, total), isOver);
+      const items = pages
+        .flatMap(([, page]) => page.items)
+        .toSorted((left, right) => left.dueMs - right.dueMs);
+      listedCount += items.length;
+      await forEachAtMost(CONCURRENCY, items, (item) => sweepEntry(item, context, total), shouldStop);
       for (const [shard, { next }] of pages) {
-        if (next === undefined) open.delete(shard);
-        else open.set(shard, next);
+        if (next === undefined) cursors.delete(shard);
+        else cursors.set(shard, next);
       }
-    } while (open.size > 0 && !isOver());
-    total.isWhole = open.size === 0 && total.due === listed;
+    } while (cursors.size > 0 && !shouldStop());
+    total.isWhole = cursors.size === 0 && total.due === listedCount;
     if (isMeasured()) {
       const pending = await ledger.pending(context.consumer);
       gauge('pendingSchedules', pending, { [ATTR.consumer]: context.consumer });

@@ -1,6 +1,6 @@
 /** The public view of schedules, without generations and tasks. */
-import { anyText, type Check, checkOptions, text, whole } from '../core/options.ts';
-import { refused, refusedAs } from '../core/errors.ts';
+import { anyText, type Check, checkOptions, text, integer } from '../core/options.ts';
+import { optionError, describedOptionError } from '../core/errors.ts';
 import { type Entry, type EntryState, isPending } from './entry.ts';
 import type { Ledger } from './ledger.ts';
 
@@ -38,8 +38,8 @@ export type ScheduleList = Readonly<{
   nextPageToken?: string;
 }>;
 
-const PAGE = 100;
-const LARGEST_PAGE = 500;
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 500;
 
 export function viewOf(entry: Entry): ScheduleView {
   const { ref, state, dueTimeMs } = entry;
@@ -51,21 +51,21 @@ export function viewOf(entry: Entry): ScheduleView {
   };
 }
 
-const date: Check = (path, value) => {
-  if (!(value instanceof Date)) throw refused(path, value, 'a Date');
-  if (Number.isNaN(value.getTime())) throw refusedAs(path, 'an invalid Date', 'a valid Date');
+const checkDate: Check = (path, value) => {
+  if (!(value instanceof Date)) throw optionError(path, value, 'a Date');
+  if (Number.isNaN(value.getTime())) throw describedOptionError(path, 'an invalid Date', 'a valid Date');
 };
 
-export const lister =
+export const createList =
   (ledger: Ledger, consumer: string, source: string) =>
   async (options: ListOptions = {}): Promise<ScheduleList> => {
     checkOptions<ListOptions>(options, {
-      before: date,
+      before: checkDate,
       prefix: anyText,
-      pageSize: whole(1, LARGEST_PAGE),
+      pageSize: integer(1, MAX_PAGE_SIZE),
       pageToken: text,
     });
-    const { before, prefix = '', pageSize = PAGE, pageToken } = options;
+    const { before, prefix = '', pageSize = DEFAULT_PAGE_SIZE, pageToken } = options;
     const { items, next } = await ledger.list({
       consumer,
       source,

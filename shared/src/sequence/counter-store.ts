@@ -32,13 +32,14 @@ export type Counter = Readonly<{
 }>;
 
 /** Applies a request to a counter. The returned `counter` is undefined if nothing must be written. Pure. */
-export function taken(
+export function applyNumberRequest(
   counter: Counter | undefined,
   request: NumberRequest,
 ): Readonly<{ range: NumberRange; counter: Counter | undefined }> {
   const { epoch, next, requests } = counter ?? { epoch: request.epoch, next: 1, requests: [] };
-  const before = requests.find(({ id }) => id === request.id);
-  if (before !== undefined) return { range: { first: before.first, epoch }, counter: undefined };
+  const earlierRequest = requests.find(({ id }) => id === request.id);
+  if (earlierRequest !== undefined)
+    return { range: { first: earlierRequest.first, epoch }, counter: undefined };
   return {
     range: { first: next, epoch },
     counter: {

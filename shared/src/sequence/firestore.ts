@@ -14,10 +14,10 @@ import {
   type CounterStore,
   type NumberRange,
   type NumberRequest,
-  taken,
+  applyNumberRequest,
 } from './counter-store.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../firestore/calls.ts';
-import { isContention, isRefused } from '../firestore/errors.ts';
+import { isContention, isPreconditionFailure } from '../firestore/errors.ts';
 import { dataOf } from '../firestore/values.ts';
 import { checkOptions, text } from '../core/options.ts';
 
@@ -42,7 +42,7 @@ export function counterDocuments(
 }
 
 /** The number of conditional writes to try before falling back to a transaction. */
-const LONE_ROUNDS = 10;
+const MAX_CONDITIONAL_WRITES = 10;
 
 /**
  * Creates the Firestore store for `sequencer`. You remain responsible for closing `firestore`. Throws ConfigError for
@@ -64,28 +64,29 @@ export function firestoreCounters(
   const documentOf = counterDocuments(firestore, options);
 
   // Set after a transaction was rerun, which suggests that other processes use the same counters.
-  let meetsOthers = false;
+  let hasSeenContention = false;
 
   /** Returns undefined if the write was rejected, most likely because another publisher came first. */
-  const takenAlone = async (
+  const takeWithConditionalWrite = async (
     document: DocumentReference,
     request: NumberRequest,
-    alive: () => void,
+    checkDeadline: () => void,
   ): Promise<NumberRange | undefined> => {
     const snapshot = await document.get();
-    const { range, counter } = taken(counterOf(dataOf(snapshot), document.path), request);
+    const { range, counter } = applyNumberRequest(counterOf(dataOf(snapshot), document.path), request);
     if (counter === undefined) return range;
     const { updateTime } = snapshot;
     const batch = firestore.batch();
-    if (updateTime !== undefined) batch.update(document, changed(counter), { lastUpdateTime: updateTime });
-    else batch.create(document, created(counter));
-    alive();
+    if (updateTime !== undefined)
+      batch.update(document, updateFields(counter), { lastUpdateTime: updateTime });
+    else batch.create(document, createFields(counter));
+    checkDeadline();
     try {
       await batch.commit();
       return range;
     } catch (error) {
       // The client repeats a commit whose reply was lost. If that was applied, the next read finds this request.
-      if (isRefused(error) || isContention(error)) return undefined;
+      if (isPreconditionFailure(error) || isContention(error)) return undefined;
       throw error;
     }
   };
@@ -94,42 +95,50 @@ export function firestoreCounters(
     async take(key, request) {
       const document = documentOf(key);
       // The client runs a transaction again after a lost reply: an earlier attempt may be what took the numbers.
-      let mine: NumberRange | undefined;
-      let sent = false;
-      let unseen = false;
+      let confirmedRange: NumberRange | undefined;
+      let hasSentWrite = false;
+      let isWriteUnconfirmed = false;
       let runs = 0;
       try {
-        return await calls.transaction('taking of sequence numbers', async (alive) => {
-          for (let left = meetsOthers ? LONE_ROUNDS : 0; left > 0; left -= 1) {
-            alive();
-            unseen = sent;
-            const range = await takenAlone(document, request, alive);
+        return await calls.transaction('taking of sequence numbers', async (checkDeadline) => {
+          for (
+            let attemptsLeft = hasSeenContention ? MAX_CONDITIONAL_WRITES : 0;
+            attemptsLeft > 0;
+            attemptsLeft -= 1
+          ) {
+            checkDeadline();
+            isWriteUnconfirmed = hasSentWrite;
+            const range = await takeWithConditionalWrite(document, request, checkDeadline);
             if (range !== undefined) return range;
             // The write may still have been applied, if the client resent it. The next read shows that.
-            sent = true;
+            hasSentWrite = true;
           }
           return firestore.runTransaction(
             async (transaction) => {
-              alive();
-              meetsOthers ||= runs > 0;
+              checkDeadline();
+              hasSeenContention ||= runs > 0;
               runs += 1;
-              unseen = sent;
+              isWriteUnconfirmed = hasSentWrite;
               const snapshot = await transaction.get(document);
-              const { range, counter } = taken(counterOf(dataOf(snapshot), document.path), request);
-              unseen = false;
-              if (counter === undefined) mine = range;
-              else sent = true;
-              if (counter !== undefined && snapshot.exists) transaction.update(document, changed(counter));
-              else if (counter !== undefined) transaction.create(document, created(counter));
-              alive();
+              const { range, counter } = applyNumberRequest(
+                counterOf(dataOf(snapshot), document.path),
+                request,
+              );
+              isWriteUnconfirmed = false;
+              if (counter === undefined) confirmedRange = range;
+              else hasSentWrite = true;
+              if (counter !== undefined && snapshot.exists)
+                transaction.update(document, updateFields(counter));
+              else if (counter !== undefined) transaction.create(document, createFields(counter));
+              checkDeadline();
               return range;
             },
             { maxAttempts: calls.maxAttempts },
           );
         });
       } catch (error) {
-        if (mine !== undefined) return mine;
-        if (unseen || !isContention(error)) throw error;
+        if (confirmedRange !== undefined) return confirmedRange;
+        if (isWriteUnconfirmed || !isContention(error)) throw error;
         const text = `Could not take a number for sequenceKey ${identifierHash(key)} because of conflicts with other publishers. No number was used, so you can try again.`;
         throw new TransientError('SEQUENCE_CONTENTION', text, { cause: error });
       }
@@ -153,8 +162,8 @@ export function counterOf(
   );
 }
 
-const changed = (counter: Counter) => ({ next: counter.next, requests: stored(counter) });
-const created = (counter: Counter) => ({ v: VERSION, epoch: counter.epoch, ...changed(counter) });
+const updateFields = (counter: Counter) => ({ next: counter.next, requests: storedRequests(counter) });
+const createFields = (counter: Counter) => ({ v: VERSION, epoch: counter.epoch, ...updateFields(counter) });
 
-const stored = (counter: Counter): Readonly<{ id: string; first: number }>[] =>
+const storedRequests = (counter: Counter): Readonly<{ id: string; first: number }>[] =>
   counter.requests.map((request) => ({ ...request }));

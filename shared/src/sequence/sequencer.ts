@@ -19,7 +19,7 @@ import {
   listOf,
   port,
   publisher as aPublisher,
-  whole,
+  integer,
 } from '../core/options.ts';
 
 export type SequencerOptions = Readonly<{
@@ -82,7 +82,7 @@ export type Sequencer = Readonly<{
  */
 export function sequencer(counters: CounterStore, options: SequencerOptions = {}): Sequencer {
   port(['take'], 'a counter store, for example firestoreCounters(firestore)')('counters', counters);
-  checkOptions<SequencerOptions>(options, { maxAttempts: whole(1), newId: callable });
+  checkOptions<SequencerOptions>(options, { maxAttempts: integer(1), newId: callable });
   const { maxAttempts = 3, newId = randomUUID } = options;
   const take = keyedBatch<number, Numbered>({
     async run(key, counts) {
@@ -105,15 +105,15 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
     messages: readonly OutgoingMessage[],
   ): Promise<readonly OutgoingMessage[]> => {
     checkSequenceKey(key);
-    someMessages('messages', messages);
+    checkMessageList('messages', messages);
     // Validate before taking a number, because an invalid message would leave a gap.
-    const longest = { key, number: Number.MAX_SAFE_INTEGER, epoch: newId() };
+    const longestPosition = { key, number: Number.MAX_SAFE_INTEGER, epoch: newId() };
     for (const message of messages) {
       // The original is checked too, because the added attributes would make an empty message look valid.
       checkOutgoing(message);
-      const whole = withNumber(message, longest);
-      checkOutgoing(whole);
-      parseDeliveryOptions({ ...whole, publishTime: new Date() });
+      const worstCase = withNumber(message, longestPosition);
+      checkOutgoing(worstCase);
+      parseDeliveryOptions({ ...worstCase, publishTime: new Date() });
     }
     if (messages.length === 0) return [];
     const first = await reserve(key, messages.length);
@@ -135,17 +135,17 @@ export function sequencer(counters: CounterStore, options: SequencerOptions = {}
     async publishBatch(publisher, key, messages) {
       aPublisher('publisher', publisher);
       const numbered = await numberBatch(key, messages);
-      const answers = await Promise.allSettled(numbered.map((message) => publisher.publish(message)));
-      return answers.map((answer) => {
-        if (answer.status === 'rejected') throw answer.reason;
-        return answer.value;
+      const results = await Promise.allSettled(numbered.map((message) => publisher.publish(message)));
+      return results.map((result) => {
+        if (result.status === 'rejected') throw result.reason;
+        return result.value;
       });
     },
   };
 }
 
 /** `numberBatch` validates the elements. */
-const someMessages = listOf(anything, 'an array of messages');
+const checkMessageList = listOf(anything, 'an array of messages');
 
 /** The request keeps its ID across attempts, so an applied request returns its original numbers. */
 async function takeRange(
@@ -156,15 +156,16 @@ async function takeRange(
   newId: () => string,
 ): Promise<NumberRange> {
   const request = { id: newId(), count, epoch: newId() };
-  let unknown: unknown;
-  for (let left = maxAttempts; ; left -= 1) {
+  let unavailableError: unknown;
+  for (let attemptsLeft = maxAttempts; ; attemptsLeft -= 1) {
     try {
       return await counters.take(key, request);
     } catch (error) {
-      const isUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
-      if (isUnknown) unknown = error;
+      const isResultUnknown = error instanceof TransientError && error.code === 'STORE_UNAVAILABLE';
+      if (isResultUnknown) unavailableError = error;
       // A contention error promises that nothing was taken, but an earlier attempt may have taken numbers.
-      if (left <= 1 || !isUnknown) throw codeOf(error) === 'SEQUENCE_CONTENTION' ? (unknown ?? error) : error;
+      if (attemptsLeft <= 1 || !isResultUnknown)
+        throw codeOf(error) === 'SEQUENCE_CONTENTION' ? (unavailableError ?? error) : error;
     }
   }
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Message } from '../core/message.ts';
 import { memoryPayloads } from '../payload/memory.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
-import { load, encodeTask, type TaskEncoding, offload, loadTask } from './claim-check.ts';
+import { loadPayload, encodeTask, type TaskEncoding, offload, loadTask } from './claim-check.ts';
 import { type Delayed, decodeDelayed, encodeDelayed, taskFor } from './task-body.ts';
 
 const START = Date.UTC(2030, 0, 1);
@@ -128,7 +128,10 @@ test('an unavailable or missing payload store causes a TransientError', async ()
   const delayed = delayedOf(Buffer.alloc(50_000));
   await assert.rejects(encodeTask(delayed, options), { name: 'TransientError', code: 'STORE_UNAVAILABLE' });
   const ready = await offload(delayed, options);
-  await assert.rejects(load(ready, undefined), { name: 'TransientError', code: 'PAYLOAD_STORE_MISSING' });
+  await assert.rejects(loadPayload(ready, undefined), {
+    name: 'TransientError',
+    code: 'PAYLOAD_STORE_MISSING',
+  });
 });
 
 test('loadTask omits the trace context if the message already has 100 attributes', async () => {

@@ -10,7 +10,7 @@ import { PermanentError, TransientError } from '../core/errors.ts';
 import { type Attributes, LIMITS, type Message, messageBytes } from '../core/message.ts';
 import { payloadRef, type PayloadRef, type PayloadStore } from '../payload/payload-store.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
-import { type Delayed, decodeDelayed, deliveryOf, encodeDelayed, taskFor } from './task-body.ts';
+import { type Delayed, decodeDelayed, payloadOwnerOf, encodeDelayed, taskFor } from './task-body.ts';
 import { checkMessage } from './task-header.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
 
@@ -22,7 +22,7 @@ export type TaskEncoding = Readonly<{
   maxTaskBytes: number;
   /** The message without this delivery's trace context (default: `delayed.message`). */
   plain?: Message;
-  /** The payload's owner, which is the same for every redelivery (default: `deliveryOf(delayed)`). */
+  /** The payload's owner, which is the same for every redelivery (default: `payloadOwnerOf(delayed)`). */
   owner?: string;
 }>;
 
@@ -36,15 +36,15 @@ export async function offload(delayed: Delayed, encoding: TaskEncoding): Promise
 
 /** Returns the task, after storing its payload if necessary. Throws the errors of `offload`. */
 export async function encodeTask(delayed: Delayed, encoding: TaskEncoding): Promise<Task> {
-  const ready = await encodeOrOffload(delayed, encoding);
-  return taskFor(ready.delayed, ready.body);
+  const encoded = await encodeOrOffload(delayed, encoding);
+  return taskFor(encoded.delayed, encoded.body);
 }
 
 /**
  * Returns `delayed` with its full message. Throws the errors of `PayloadStore.get`. Without a payload store, it throws
  * TransientError `PAYLOAD_STORE_MISSING`, so that the task survives until the deployment is fixed.
  */
-export async function load(delayed: Delayed, payloads: PayloadStore | undefined): Promise<Delayed> {
+export async function loadPayload(delayed: Delayed, payloads: PayloadStore | undefined): Promise<Delayed> {
   const { payload, message } = delayed;
   if (payload === undefined) return delayed;
   if (payloads === undefined) {
@@ -53,13 +53,13 @@ export async function load(delayed: Delayed, payloads: PayloadStore | undefined)
       `The message is stored in payload ${payload.id}, but no payload store is configured. Set the payloads option.`,
     );
   }
-  const whole = checkMessage(decodeMessage(await payloads.get(payload)));
-  return { ...delayed, message: { ...whole, attributes: withTrace(whole, message.attributes) } };
+  const fullMessage = checkMessage(decodeMessage(await payloads.get(payload)));
+  return { ...delayed, message: { ...fullMessage, attributes: withTrace(fullMessage, message.attributes) } };
 }
 
 /** Decodes a task body and loads its full message. */
 export async function loadTask(body: Uint8Array, payloads?: PayloadStore): Promise<Delayed> {
-  return load(decodeDelayed(body), payloads);
+  return loadPayload(decodeDelayed(body), payloads);
 }
 
 /** Returns `delayed`, without its trace context if necessary, or undefined if it needs a payload. */
@@ -70,34 +70,34 @@ export const withinLimit = (delayed: Delayed, encoding: TaskEncoding): Delayed |
 export const payloadRefOf = (delayed: Delayed, owner: string, plain: Message = delayed.message): PayloadRef =>
   payloadRef(owner, encodeMessage(plain));
 
-type Ready = Readonly<{ delayed: Delayed; body: Buffer }>;
+type EncodedTask = Readonly<{ delayed: Delayed; body: Buffer }>;
 
-function encodePlain(delayed: Delayed, encoding: TaskEncoding): Ready | undefined {
+function encodePlain(delayed: Delayed, encoding: TaskEncoding): EncodedTask | undefined {
   const { plain = delayed.message } = encoding;
-  const asItIs = encodeWithinLimit(delayed, encoding);
-  if (asItIs !== undefined || plain === delayed.message || delayed.payload !== undefined) return asItIs;
+  const unchanged = encodeWithinLimit(delayed, encoding);
+  if (unchanged !== undefined || plain === delayed.message || delayed.payload !== undefined) return unchanged;
   return encodeWithinLimit({ ...delayed, message: plain }, encoding);
 }
 
-async function encodeOrOffload(delayed: Delayed, encoding: TaskEncoding): Promise<Ready> {
-  const { payloads, plain = delayed.message, owner = deliveryOf(delayed) } = encoding;
-  const small = encodePlain(delayed, encoding);
-  if (small !== undefined) return small;
-  if (delayed.payload !== undefined) throw tooLarge(delayed, encoding);
-  if (payloads === undefined) throw tooLarge({ ...delayed, message: plain }, encoding);
+async function encodeOrOffload(delayed: Delayed, encoding: TaskEncoding): Promise<EncodedTask> {
+  const { payloads, plain = delayed.message, owner = payloadOwnerOf(delayed) } = encoding;
+  const inline = encodePlain(delayed, encoding);
+  if (inline !== undefined) return inline;
+  if (delayed.payload !== undefined) throw tooLargeError(delayed, encoding);
+  if (payloads === undefined) throw tooLargeError({ ...delayed, message: plain }, encoding);
   const payload = await payloads.put(owner, encodeMessage(plain), delayed.dueTimeMs);
-  const checked = { ...delayed, payload };
-  const ready = encodeWithinLimit(checked, encoding);
-  if (ready === undefined) throw tooLarge(checked, encoding);
-  return ready;
+  const withPayloadRef = { ...delayed, payload };
+  const encoded = encodeWithinLimit(withPayloadRef, encoding);
+  if (encoded === undefined) throw tooLargeError(withPayloadRef, encoding);
+  return encoded;
 }
 
 /** Returns undefined if the task would be too large. Oversized data is rejected before encoding. */
-function encodeWithinLimit(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): Ready | undefined {
-  const room = maxTaskBytes - queue.overheadBytes;
-  if (delayed.payload === undefined && delayed.message.data.length > room) return undefined;
+function encodeWithinLimit(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): EncodedTask | undefined {
+  const maxBodyBytes = maxTaskBytes - queue.overheadBytes;
+  if (delayed.payload === undefined && delayed.message.data.length > maxBodyBytes) return undefined;
   const body = encodeDelayed(delayed);
-  return body.length > room ? undefined : { delayed, body };
+  return body.length > maxBodyBytes ? undefined : { delayed, body };
 }
 
 /** Adds the trace context of the delivery that created the task, if it fits. */
@@ -117,7 +117,7 @@ function withTrace(message: Message, envelope: Attributes): Attributes {
   return hasRoom ? attributes : message.attributes;
 }
 
-function tooLarge(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): PermanentError {
+function tooLargeError(delayed: Delayed, { queue, maxTaskBytes }: TaskEncoding): PermanentError {
   const bytes = encodeDelayed(delayed).length + queue.overheadBytes;
   return new PermanentError(
     'TASK_TOO_LARGE',

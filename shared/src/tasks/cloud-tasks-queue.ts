@@ -6,13 +6,13 @@
  */
 import { type Clock, systemClock } from '../core/clock.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
-import { refused } from '../core/errors.ts';
-import { guardedStart } from '../google/client.ts';
-import { retryMomentary } from '../async/backoff.ts';
-import { isAlreadyThere, isMomentary, translate } from './cloud-tasks-errors.ts';
+import { optionError } from '../core/errors.ts';
+import { guardClientStart } from '../google/client.ts';
+import { retryTransient } from '../async/backoff.ts';
+import { isAlreadyExists, isRetryableStatus, translateError } from './cloud-tasks-errors.ts';
 import { emulatorClients, type TaskCreator } from './cloud-tasks-grpc.ts';
 import type { TaskQueue } from './task-queue.ts';
-import { withTimeLimit, noAnswer } from '../async/time-limit.ts';
+import { withTimeLimit, timeoutError } from '../async/time-limit.ts';
 import {
   callable,
   type Check,
@@ -63,16 +63,16 @@ const HEADERS = { 'Content-Type': 'application/octet-stream' };
 const FRAME_BYTES = 256;
 const NAME_BYTES = 43;
 /** The time that is reserved for the delivery's response. */
-const RESERVE_MS = 1_000;
+const DEADLINE_MARGIN_MS = 1_000;
 /** The minimum timeout of a call. */
-const LEAST_CALL_MS = 500;
+const MIN_CALL_TIMEOUT_MS = 500;
 
 /** Throws ConfigError for an invalid queue name, target or option. */
 export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions): TaskQueue {
   port(['createTask'], 'a Cloud Tasks client, for example cloudTasksClient()')('client', client);
   checkOptions<CloudTasksOptions>(options, {
-    queue: required(queueName),
-    target: required(taskTarget),
+    queue: required(checkQueueName),
+    target: required(checkTaskTarget),
     callTimeout: durationFrom('1ms'),
     retryTimeout: duration,
     clock: aClock,
@@ -80,40 +80,40 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
   });
   const { queue, target, callTimeout = '10s', retryTimeout = '20s' } = options;
   const { clock = systemClock(), random = Math.random } = options;
-  const callMs = toMilliseconds(callTimeout, 'callTimeout');
-  const retryMs = toMilliseconds(retryTimeout, 'retryTimeout');
-  const requestWith = requestFor(target, emulatorClients.has(client));
-  guardedStart(client);
+  const callTimeoutMs = toMilliseconds(callTimeout, 'callTimeout');
+  const retryTimeoutMs = toMilliseconds(retryTimeout, 'retryTimeout');
+  const buildRequest = requestFor(target, emulatorClients.has(client));
+  guardClientStart(client);
   return {
     overheadBytes:
       `${queue}/tasks/`.length +
       NAME_BYTES +
       FRAME_BYTES +
-      Buffer.byteLength(JSON.stringify(requestWith(''))),
+      Buffer.byteLength(JSON.stringify(buildRequest(''))),
     async create({ name, scheduleTimeMs, body }, { deadline = Infinity, signal } = {}) {
       const task = {
         name: `${queue}/tasks/${name}`,
         scheduleTime: timestampOf(scheduleTimeMs),
-        ...requestWith(body),
+        ...buildRequest(body),
       };
-      const end = deadline - RESERVE_MS;
-      const until = Math.min(clock.monotonic() + retryMs, end - LEAST_CALL_MS);
+      const end = deadline - DEADLINE_MARGIN_MS;
+      const until = Math.min(clock.monotonic() + retryTimeoutMs, end - MIN_CALL_TIMEOUT_MS);
       try {
-        await retryMomentary(clock, { until, signal, isMomentary, random }, () => {
-          const limitMs = Math.min(callMs, Math.max(end - clock.monotonic(), LEAST_CALL_MS));
+        await retryTransient(clock, { until, signal, isMomentary: isRetryableStatus, random }, () => {
+          const limitMs = Math.min(callTimeoutMs, Math.max(end - clock.monotonic(), MIN_CALL_TIMEOUT_MS));
           // The client's timeout does not cover credential lookup, so add a second timeout.
           const call = client.createTask({ parent: queue, task }, { timeout: limitMs });
           return withTimeLimit(
             clock,
             limitMs,
             () => call,
-            () => noAnswer(`createTask in ${queue}`, limitMs),
+            () => timeoutError(`createTask in ${queue}`, limitMs),
           );
         });
         return 'created';
       } catch (error) {
-        if (isAlreadyThere(error)) return 'exists';
-        throw translate(error, queue);
+        if (isAlreadyExists(error)) return 'exists';
+        throw translateError(error, queue);
       }
     },
   };
@@ -128,26 +128,34 @@ export function cloudTasksQueue(client: TaskCreator, options: CloudTasksOptions)
  */
 export function timestampOf(milliseconds: number): { seconds: number; nanos: number } {
   number('milliseconds', milliseconds);
-  const whole = Math.ceil(milliseconds);
-  const seconds = Math.floor(whole / 1_000);
-  return { seconds, nanos: (whole - seconds * 1_000) * 1_000_000 };
+  const roundedMs = Math.ceil(milliseconds);
+  const seconds = Math.floor(roundedMs / 1_000);
+  return { seconds, nanos: (roundedMs - seconds * 1_000) * 1_000_000 };
 }
 
-const queueName: Check = (path, value) => {
+const checkQueueName: Check = (path, value) => {
   if (typeof value !== 'string' || !/^projects\/[^/\s]+\/locations\/[^/\s]+\/queues\/[^/\s]+$/.test(value))
-    throw refused(path, value, 'projects/PROJECT/locations/LOCATION/queues/QUEUE');
+    throw optionError(path, value, 'projects/PROJECT/locations/LOCATION/queues/QUEUE');
 };
 
-const account: Check = (path, value) => {
+const checkServiceAccount: Check = (path, value) => {
   if (typeof value !== 'string' || !/^[^@\s]+@[^@\s]+$/.test(value))
-    throw refused(path, value, 'the email address of a service account');
+    throw optionError(path, value, 'the email address of a service account');
 };
 
-const taskTarget: Check = (path, value) => {
+const checkTaskTarget: Check = (path, value) => {
   const isAppEngine = typeof value === 'object' && value !== null && 'appEngine' in value;
   if (!isAppEngine) {
-    const own = { url: required(text), serviceAccount: required(account), audience: text };
-    return checkOptions<{ url: string; serviceAccount: string; audience: string }>(value, own, path);
+    const httpTargetShape = {
+      url: required(text),
+      serviceAccount: required(checkServiceAccount),
+      audience: text,
+    };
+    return checkOptions<{ url: string; serviceAccount: string; audience: string }>(
+      value,
+      httpTargetShape,
+      path,
+    );
   }
   const service = objectOf<{ service: string }>({ service: text });
   checkOptions<{ appEngine: object }>(value, { appEngine: required(service) }, path);
@@ -170,9 +178,9 @@ function requestFor(target: TaskTarget, isLocal: boolean): (body: Uint8Array | s
 /** Cloud Tasks rejects a task with a token and an `http` URL, which would dead-letter every delayed message. */
 function urlOf(text: string, isLocal: boolean): string {
   const url = URL.parse(text);
-  const isCalled = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
-  if (url === null || !isCalled) {
-    throw refused('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
+  const isAllowedProtocol = url?.protocol === 'https:' || (isLocal && url?.protocol === 'http:');
+  if (url === null || !isAllowedProtocol) {
+    throw optionError('target.url', text, 'an https URL. An http URL requires a client with emulatorHost');
   }
   if (url.pathname === '/') url.pathname = PATH;
   return url.href;

@@ -15,15 +15,15 @@ import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Delayed } from './task-body.ts';
 
 /** These attributes are removed once they are applied. */
-const ASKED = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt];
+const DELAY_ATTRIBUTES = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt];
 
 /**
  * Replaces `delay` or `deliverAt` by `deliveredAfter`, so that later stages still count from the due time. A due time
  * before the first publish delayed nothing, so only the consumer's own expiry counts from it.
  */
 export function withDelayApplied(message: Message, { hasExpiry }: Pick<Context, 'hasExpiry'>): Message {
-  if (ASKED.every((name) => message.attributes[name] === undefined)) return message;
-  const attributes = without(message.attributes, ASKED);
+  if (DELAY_ATTRIBUTES.every((name) => message.attributes[name] === undefined)) return message;
+  const attributes = without(message.attributes, DELAY_ATTRIBUTES);
   const dueMs = dueMsOf(message);
   if (dueMs === undefined || (!hasExpiry && dueMs <= firstPublishMsOf(message)))
     return { ...message, attributes };
@@ -65,8 +65,12 @@ export function composeDelayed(
 ): Readonly<{ delayed: Delayed; plain: Message; dropped: readonly string[] }> {
   // A schedule without a delay was due at its first publish, even if it has been forwarded or retried since.
   const isDelayed = asksForDelay(message.attributes) || ATTRIBUTE.deliverAt in message.attributes;
-  const fromMs = isDelayed ? dueTimeMs : (dueMsOf(message) ?? firstPublishMsOf(message));
-  const { message: required, dropped } = annotated(message, dedupId, Math.min(fromMs, dueTimeMs));
+  const ageStartMs = isDelayed ? dueTimeMs : (dueMsOf(message) ?? firstPublishMsOf(message));
+  const { message: required, dropped } = addToolkitAttributes(
+    message,
+    dedupId,
+    Math.min(ageStartMs, dueTimeMs),
+  );
   const { attributes } = annotateIfRoom(required, [
     debounceMs === undefined ? {} : debounceTimeAttribute(debounceMs),
     firstIdAttribute(message, dedupId),
@@ -86,20 +90,20 @@ export function composeDelayed(
  * Adds the toolkit's attributes while they fit. `dedupId` has priority, because repeats cannot be recognized without
  * it.
  */
-function annotated(message: Message, dedupId: string, dueTimeMs: number): Annotated {
+function addToolkitAttributes(message: Message, dedupId: string, dueTimeMs: number): Annotated {
   const { attributes } = message;
-  const isNamed = attributes[ATTRIBUTE.dedupId] !== undefined;
+  const hasDedupId = attributes[ATTRIBUTE.dedupId] !== undefined;
   // An overdue message keeps the fresh age that Desk gave it. A later due time also moves it for debounce.
   const appliedMs = parseTimestamp(attributes[ATTRIBUTE.deliveredAfter] ?? '') ?? 0;
   const hasFreshAge = ATTRIBUTE.debounceTime in attributes && appliedMs > dueTimeMs;
-  const theirs = without(publishable(attributes), [
+  const publisherAttributes = without(publishable(attributes), [
     ...(hasFreshAge ? [] : [ATTRIBUTE.debounceTime]),
-    ...ASKED,
+    ...DELAY_ATTRIBUTES,
     ATTRIBUTE.deliveredAfter,
     ATTRIBUTE.originPublishTime,
   ]);
-  return annotate(outgoing('-', message, theirs), [
-    isNamed ? {} : { [ATTRIBUTE.dedupId]: dedupId },
+  return annotate(outgoing('-', message, publisherAttributes), [
+    hasDedupId ? {} : { [ATTRIBUTE.dedupId]: dedupId },
     schemaAttributes(attributes),
     { [ATTRIBUTE.deliveredAfter]: new Date(hasFreshAge ? appliedMs : dueTimeMs).toISOString() },
     originOf(attributes, message),

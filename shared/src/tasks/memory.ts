@@ -16,13 +16,13 @@ export type MemoryTasks = TaskQueue &
     /** Counts the calls to `create`, including failed calls. */
     calls(): number;
     /** Makes the nth call to `create` fail, counting from 1. With `reply lost`, the task is still stored. */
-    failOn(call: number, how: 'refused' | 'reply lost'): void;
+    failOn(call: number, failureKind: 'refused' | 'reply lost'): void;
     /** Starts dispatching due tasks. A task whose status is not 2xx is retried after `backoffMs`. */
     dispatchTo(dispatch: Dispatch, backoffMs?: number): void;
   }>;
 
 /** 30 days (https://cloud.google.com/tasks/docs/quotas). */
-const LONGEST_MS = 720 * 3_600_000;
+const MAX_SCHEDULE_AHEAD_MS = 720 * 3_600_000;
 
 /**
  * Creates an in-memory task queue for tests. Throws ConfigError for an invalid option.
@@ -40,27 +40,27 @@ export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTa
   let calls = 0;
   let target: Readonly<{ dispatch: Dispatch; backoffMs: number }> | undefined;
 
-  const arm = (task: Task, milliseconds: number, retryCount: number): void => {
+  const scheduleDispatch = (task: Task, milliseconds: number, retryCount: number): void => {
     clock.after(milliseconds, () => {
       // A dispatch that throws is retried, like a broken connection.
-      void run(task, retryCount).catch(() => arm(task, target?.backoffMs ?? 0, retryCount + 1));
+      void run(task, retryCount).catch(() => scheduleDispatch(task, target?.backoffMs ?? 0, retryCount + 1));
     });
   };
   const run = async (task: Task, retryCount: number): Promise<void> => {
     if (target === undefined) return;
     const { status } = await target.dispatch(task, retryCount);
     if (status >= 200 && status <= 299) pending.delete(task);
-    else arm(task, target.backoffMs, retryCount + 1);
+    else scheduleDispatch(task, target.backoffMs, retryCount + 1);
   };
   const store = (task: Task): 'created' | 'exists' => {
     if (names.has(task.name)) return 'exists';
-    if (task.scheduleTimeMs > clock.now() + LONGEST_MS) {
+    if (task.scheduleTimeMs > clock.now() + MAX_SCHEDULE_AHEAD_MS) {
       throw new PermanentError('TASK_REFUSED', 'The schedule time is more than 30 days ahead.');
     }
     names.add(task.name);
     created.push(task);
     pending.add(task);
-    if (target !== undefined) arm(task, task.scheduleTimeMs - clock.now(), 0);
+    if (target !== undefined) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
     return 'created';
   };
 
@@ -69,19 +69,19 @@ export function memoryTasks(options: Readonly<{ clock?: Clock }> = {}): MemoryTa
     created,
     pending: () => pending.size,
     calls: () => calls,
-    failOn: (call, how) => void failures.set(call, how),
+    failOn: (call, failureKind) => void failures.set(call, failureKind),
     dispatchTo(dispatch, backoffMs = 1_000) {
       target = { dispatch, backoffMs };
-      for (const task of pending) arm(task, task.scheduleTimeMs - clock.now(), 0);
+      for (const task of pending) scheduleDispatch(task, task.scheduleTimeMs - clock.now(), 0);
     },
     async create(task) {
       calls += 1;
       const failure = failures.get(calls);
-      const answer = failure === 'refused' ? undefined : store(task);
-      if (answer === undefined || failure !== undefined) {
+      const result = failure === 'refused' ? undefined : store(task);
+      if (result === undefined || failure !== undefined) {
         throw new TransientError('TASK_QUEUE_UNAVAILABLE', `createTask ${calls}: ${failure}`);
       }
-      return answer;
+      return result;
     },
   };
 }

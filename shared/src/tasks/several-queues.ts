@@ -6,7 +6,7 @@
  * because a failed call may have stored the task. Adding or removing one of n queues moves 1/n of the names. A message
  * that is redelivered during that change can arrive twice with the same `dedupId`.
  */
-import { refused, refusedAs } from '../core/errors.ts';
+import { optionError, describedOptionError } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import type { TaskQueue } from './task-queue.ts';
 import { listOf, required, objectOf, taskQueue as aQueue, text } from '../core/options.ts';
@@ -36,27 +36,31 @@ export function severalQueues(queues: readonly NamedQueue[]): TaskQueue {
   )('queues', queues);
   const [first, ...others] = queues;
   if (first === undefined) {
-    throw refused('queues', queues, 'at least one queue');
+    throw optionError('queues', queues, 'at least one queue');
   }
   const names = queues.map(({ name }) => name);
-  const again = names.findIndex((name, index) => names.indexOf(name) !== index);
-  if (again >= 0) {
-    throw refusedAs(`queues[${again}].name`, `${JSON.stringify(names[again])} again`, 'a unique name');
+  const duplicateIndex = names.findIndex((name, index) => names.indexOf(name) !== index);
+  if (duplicateIndex >= 0) {
+    throw describedOptionError(
+      `queues[${duplicateIndex}].name`,
+      `${JSON.stringify(names[duplicateIndex])} again`,
+      'a unique name',
+    );
   }
   if (others.length === 0) return first.queue;
   return {
     // A task must fit into any of the queues.
     overheadBytes: Math.max(...queues.map(({ queue }) => queue.overheadBytes)),
-    create: (task, limits) => chosen(task.name, first, others).queue.create(task, limits),
+    create: (task, limits) => selectQueue(task.name, first, others).queue.create(task, limits),
   };
 }
 
-function chosen(taskName: string, first: NamedQueue, others: readonly NamedQueue[]): NamedQueue {
+function selectQueue(taskName: string, first: NamedQueue, others: readonly NamedQueue[]): NamedQueue {
   let best = first;
-  let weight = hashOf(first.name, taskName);
-  for (const other of others) {
-    const its = hashOf(other.name, taskName);
-    if (its > weight) [best, weight] = [other, its];
+  let bestWeight = hashOf(first.name, taskName);
+  for (const candidate of others) {
+    const candidateWeight = hashOf(candidate.name, taskName);
+    if (candidateWeight > bestWeight) [best, bestWeight] = [candidate, candidateWeight];
   }
   return best;
 }

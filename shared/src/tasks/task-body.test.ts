@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PermanentError } from '../core/errors.ts';
-import { type Delayed, decodeDelayed, deliveryOf, encodeDelayed, taskFor } from './task-body.ts';
+import { type Delayed, decodeDelayed, payloadOwnerOf, encodeDelayed, taskFor } from './task-body.ts';
 
 const delayed: Delayed = {
   key: 'k',
@@ -128,15 +128,15 @@ test('B39: an invalid ledger entry or payload reference is rejected with UNREADA
 });
 
 test('deliveryOf ignores the hop and due time, but differs by key, topic, attempt and generation', () => {
-  const delivery = deliveryOf(delayed);
-  assert.equal(deliveryOf({ ...delayed, hop: 9, dueTimeMs: 1, scheduleTimeMs: 2 }), delivery);
+  const delivery = payloadOwnerOf(delayed);
+  assert.equal(payloadOwnerOf({ ...delayed, hop: 9, dueTimeMs: 1, scheduleTimeMs: 2 }), delivery);
   const others = [
     { key: 'l' },
     { topic: 'projects/p/topics/u' },
     { attempt: 1 },
     { entry: { id: 'e', generation: 'g' } },
     { entry: { id: 'e', generation: 'h' } },
-  ].map((change) => deliveryOf({ ...delayed, ...change }));
+  ].map((change) => payloadOwnerOf({ ...delayed, ...change }));
   assert.equal(new Set([delivery, ...others]).size, others.length + 1);
 });
 

@@ -14,13 +14,13 @@ import { bytes as areBytes } from '../core/options.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 import {
   checkMessage,
-  entryIn,
+  readEntryRef,
   parseHeader,
-  payloadIn,
-  text,
-  time,
-  unreadable,
-  whole,
+  readPayloadRef,
+  readString,
+  readTimeMs,
+  unreadableTaskError,
+  readInteger,
 } from './task-header.ts';
 import type { Task } from './task-queue.ts';
 
@@ -49,11 +49,11 @@ export type Delayed = Readonly<{
   payload?: PayloadRef;
 }>;
 
-const INLINE = 1;
-const VERSION = 2;
+const INLINE_VERSION = 1;
+const REFERENCE_VERSION = 2;
 const PREFIX_BYTES = 5;
 /** The limit on attributes that a task with a payload keeps for tracing and dead letters. */
-const ENVELOPE_BYTES = 8_192;
+const MAX_ENVELOPE_BYTES = 8_192;
 const ENVELOPE_ATTRIBUTES: readonly string[] = [
   ATTRIBUTE.dedupId,
   ATTRIBUTE.originPublishTime,
@@ -75,14 +75,14 @@ export function taskFor(delayed: Delayed, body: Uint8Array = encodeDelayed(delay
 }
 
 /** Returns the owner of a payload. Redeliveries and hops share an owner, but different messages never do. */
-export const deliveryOf = ({ key, topic, attempt, entry }: Delayed): string =>
+export const payloadOwnerOf = ({ key, topic, attempt, entry }: Delayed): string =>
   hashOf('delivery', key, topic, String(attempt), entry?.generation ?? '');
 
 export function encodeDelayed(delayed: Delayed): Buffer {
   const { message, entry, payload } = delayed;
   const json = Buffer.from(encodeHeader(delayed), 'utf8');
   const prefix = Buffer.alloc(PREFIX_BYTES);
-  prefix.writeUInt8(entry === undefined && payload === undefined ? INLINE : VERSION, 0);
+  prefix.writeUInt8(entry === undefined && payload === undefined ? INLINE_VERSION : REFERENCE_VERSION, 0);
   prefix.writeUInt32BE(json.length, 1);
   return Buffer.concat([prefix, json, encodeMessage(payload === undefined ? message : envelopeOf(message))]);
 }
@@ -98,21 +98,26 @@ export function decodeDelayed(bytes: Uint8Array): Delayed {
   areBytes('bytes', bytes);
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const version = buffer.length < PREFIX_BYTES ? undefined : buffer.readUInt8(0);
-  if (version !== INLINE && version !== VERSION) {
-    throw unreadable(`The task does not begin with format version ${INLINE} or ${VERSION}.`);
+  if (version !== INLINE_VERSION && version !== REFERENCE_VERSION) {
+    throw unreadableTaskError(
+      `The task does not begin with format version ${INLINE_VERSION} or ${REFERENCE_VERSION}.`,
+    );
   }
   const end = PREFIX_BYTES + buffer.readUInt32BE(1);
-  if (end > buffer.length) throw unreadable('The task body is truncated.');
+  if (end > buffer.length) throw unreadableTaskError('The task body is truncated.');
   const header = parseHeader(buffer.toString('utf8', PREFIX_BYTES, end));
   return {
-    key: text(header, 'key'),
-    topic: text(header, 'topic'),
+    key: readString(header, 'key'),
+    topic: readString(header, 'topic'),
     // The first release stored the due time as `instantMs`, and a task cannot be rewritten in its queue.
-    dueTimeMs: time(header, 'instantMs' in header && !('dueTimeMs' in header) ? 'instantMs' : 'dueTimeMs'),
-    scheduleTimeMs: time(header, 'scheduleTimeMs'),
-    attempt: whole(header, 'attempt'),
-    hop: whole(header, 'hop'),
-    ...(version === VERSION && { ...entryIn(header), ...payloadIn(header) }),
+    dueTimeMs: readTimeMs(
+      header,
+      'instantMs' in header && !('dueTimeMs' in header) ? 'instantMs' : 'dueTimeMs',
+    ),
+    scheduleTimeMs: readTimeMs(header, 'scheduleTimeMs'),
+    attempt: readInteger(header, 'attempt'),
+    hop: readInteger(header, 'hop'),
+    ...(version === REFERENCE_VERSION && { ...readEntryRef(header), ...readPayloadRef(header) }),
     message: checkMessage(decodeMessage(buffer.subarray(end))),
   };
 }
@@ -146,6 +151,6 @@ function envelopeOf(message: Message): Message {
 }
 
 function envelopeAttributes(attributes: Attributes): Attributes {
-  if (byteLength(JSON.stringify(attributes)) <= ENVELOPE_BYTES) return attributes;
+  if (byteLength(JSON.stringify(attributes)) <= MAX_ENVELOPE_BYTES) return attributes;
   return Object.fromEntries(Object.entries(attributes).filter(([key]) => ENVELOPE_ATTRIBUTES.includes(key)));
 }

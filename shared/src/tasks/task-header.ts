@@ -13,15 +13,15 @@ export function parseHeader(json: string): Header {
   try {
     header = JSON.parse(json);
   } catch {
-    throw unreadable('The task header is not JSON.');
+    throw unreadableTaskError('The task header is not JSON.');
   }
-  return object(header, 'The task header');
+  return asObject(header, 'The task header');
 }
 
-export function text(header: Header, name: string): string {
+export function readString(header: Header, name: string): string {
   const value = header[name];
   if (typeof value !== 'string' || value === '')
-    throw unreadable(`The task field ${name} is not a non-empty string.`);
+    throw unreadableTaskError(`The task field ${name} is not a non-empty string.`);
   return value;
 }
 
@@ -29,54 +29,63 @@ export function text(header: Header, name: string): string {
  * Validates a document ID, because Firestore would reject an invalid one on every retry. A hash can begin with two
  * underscores, but an ID cannot have them at both ends (https://cloud.google.com/firestore/quotas#limits).
  */
-function name(header: Header, of: string): string {
-  const id = text(header, 'id');
+function name(header: Header, fieldName: string): string {
+  const id = readString(header, 'id');
   if (!/^[\w-]{1,500}$/.test(id) || /^__.*__$/.test(id))
-    throw unreadable(`The task's ${of} has an invalid ID.`);
+    throw unreadableTaskError(`The task's ${fieldName} has an invalid ID.`);
   return id;
 }
 
-export function whole(header: Header, name: string): number {
+export function readInteger(header: Header, name: string): number {
   const value = header[name];
-  if (!Number.isSafeInteger(value)) throw unreadable(`The task field ${name} is not an integer.`);
+  if (!Number.isSafeInteger(value)) throw unreadableTaskError(`The task field ${name} is not an integer.`);
   return Number(value);
 }
 
 /** Reads a time in milliseconds. A task in a queue can hold a fraction, which is rounded up so that nothing is early. */
-export function time(header: Header, name: string): number {
+export function readTimeMs(header: Header, name: string): number {
   const value = header[name];
-  return whole({ [name]: typeof value === 'number' ? Math.ceil(value) : value }, name);
+  return readInteger({ [name]: typeof value === 'number' ? Math.ceil(value) : value }, name);
 }
 
-export function entryIn(header: Header): { entry?: Readonly<{ id: string; generation: string }> } {
+export function readEntryRef(header: Header): { entry?: Readonly<{ id: string; generation: string }> } {
   if (header['entry'] === undefined) return {};
-  const entry = object(header['entry'], 'The task field entry');
-  return { entry: { id: name(entry, 'entry'), generation: text(entry, 'generation') } };
+  const entry = asObject(header['entry'], 'The task field entry');
+  return { entry: { id: name(entry, 'entry'), generation: readString(entry, 'generation') } };
 }
 
-export function payloadIn(header: Header): { payload?: PayloadRef } {
+export function readPayloadRef(header: Header): { payload?: PayloadRef } {
   if (header['payload'] === undefined) return {};
-  const payload = object(header['payload'], 'The task field payload');
-  const bytes = whole(payload, 'bytes');
-  if (bytes < 0) throw unreadable('The task field bytes is negative.');
-  return { payload: { id: name(payload, 'payload'), bytes, digest: text(payload, 'digest') } };
+  const payload = asObject(header['payload'], 'The task field payload');
+  const bytes = readInteger(payload, 'bytes');
+  if (bytes < 0) throw unreadableTaskError('The task field bytes is negative.');
+  return { payload: { id: name(payload, 'payload'), bytes, digest: readString(payload, 'digest') } };
 }
 
 /** Checks the field types, which the message codec does not validate. */
 export function checkMessage(message: Message): Message {
   const { id, attributes, orderingKey, publishTime } = message as Readonly<Record<keyof Message, unknown>>;
-  const isFlat = typeof attributes === 'object' && attributes !== null && !Array.isArray(attributes);
-  const areTexts = isFlat && Object.values(attributes).every((value) => typeof value === 'string');
-  const isKey = orderingKey === undefined || typeof orderingKey === 'string';
-  if (typeof id !== 'string' || !isKey || !areTexts || Number.isNaN((publishTime as Date).getTime())) {
-    throw unreadable('The message in the task has an invalid ID, ordering key, attribute or publish time.');
+  const isRecord = typeof attributes === 'object' && attributes !== null && !Array.isArray(attributes);
+  const hasStringValues = isRecord && Object.values(attributes).every((value) => typeof value === 'string');
+  const isValidOrderingKey = orderingKey === undefined || typeof orderingKey === 'string';
+  if (
+    typeof id !== 'string' ||
+    !isValidOrderingKey ||
+    !hasStringValues ||
+    Number.isNaN((publishTime as Date).getTime())
+  ) {
+    throw unreadableTaskError(
+      'The message in the task has an invalid ID, ordering key, attribute or publish time.',
+    );
   }
   return message;
 }
 
-function object(value: unknown, what: string): Header {
-  if (typeof value !== 'object' || value === null) throw unreadable(`${what} is not an object.`);
+function asObject(value: unknown, description: string): Header {
+  if (typeof value !== 'object' || value === null)
+    throw unreadableTaskError(`${description} is not an object.`);
   return value as Header;
 }
 
-export const unreadable = (message: string): PermanentError => new PermanentError('UNREADABLE_TASK', message);
+export const unreadableTaskError = (message: string): PermanentError =>
+  new PermanentError('UNREADABLE_TASK', message);

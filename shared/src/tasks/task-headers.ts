@@ -26,15 +26,15 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
  */
 export function taskHeaders(headers: Headers): TaskHeaders {
   isObject('headers', headers);
-  const eta = read(headers, 'tasketa', /^[0-9]{1,12}(\.[0-9]+)?$/);
-  const retryCount = read(headers, 'taskretrycount', /^[0-9]{1,9}$/);
+  const eta = readNumberHeader(headers, 'tasketa', /^[0-9]{1,12}(\.[0-9]+)?$/);
+  const retryCount = readNumberHeader(headers, 'taskretrycount', /^[0-9]{1,9}$/);
   return {
     ...(eta !== undefined && { etaMs: Math.round(eta * 1_000) }),
     ...(retryCount !== undefined && { retryCount }),
   };
 }
 
-function read(headers: Headers, name: string, form: RegExp): number | undefined {
+function readNumberHeader(headers: Headers, name: string, pattern: RegExp): number | undefined {
   const value = headers[`x-appengine-${name}`] ?? headers[`x-cloudtasks-${name}`];
-  return typeof value === 'string' && form.test(value) ? Number(value) : undefined;
+  return typeof value === 'string' && pattern.test(value) ? Number(value) : undefined;
 }

@@ -1,6 +1,6 @@
 /** The task size option that `delay`, `retryLater`, `debounce` and `schedules` share. */
-import { refused } from '../core/errors.ts';
-import { whole } from '../core/options.ts';
+import { optionError } from '../core/errors.ts';
+import { integer } from '../core/options.ts';
 import type { TaskQueue } from './task-queue.ts';
 
 /**
@@ -9,14 +9,17 @@ import type { TaskQueue } from './task-queue.ts';
  */
 export const MAX_TASK_BYTES = 102_400;
 /** The larger documented limit. */
-const LARGEST_CAP = 1_048_576;
+const MAX_TASK_BYTES_LIMIT = 1_048_576;
 
-export const taskBytes = whole(1, LARGEST_CAP);
+export const checkTaskBytes = integer(1, MAX_TASK_BYTES_LIMIT);
 
 /** Throws ConfigError if even an empty task would exceed the limit. */
-export function checkRoom(maxTaskBytes: number, { overheadBytes }: Pick<TaskQueue, 'overheadBytes'>): void {
+export function checkAboveOverhead(
+  maxTaskBytes: number,
+  { overheadBytes }: Pick<TaskQueue, 'overheadBytes'>,
+): void {
   if (maxTaskBytes > overheadBytes) return;
-  throw refused(
+  throw optionError(
     'maxTaskBytes',
     maxTaskBytes,
     `more than the queue's overhead per task (${overheadBytes} bytes)`,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { agreedTime, LONGEST_HOP_MS, nextStep, REST_MS, scheduleTimeFor } from './timing.ts';
+import { agreedTime, MAX_HOP_MS, nextStep, MAX_EARLY_WAIT_MS, scheduleTimeFor } from './timing.ts';
 
 const dueTimeMs = Date.UTC(2030, 0, 1);
 const DAY_MS = 86_400_000;
@@ -38,21 +38,21 @@ test('a final task publishes at its due time, and waits if it is up to 5 s early
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs }), { kind: 'publish' });
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - 1 }), { kind: 'wait', milliseconds: 1 });
-  assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - REST_MS }), {
+  assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - MAX_EARLY_WAIT_MS }), {
     kind: 'wait',
-    milliseconds: REST_MS,
+    milliseconds: MAX_EARLY_WAIT_MS,
   });
 });
 
 test('a final task that is more than 5 s early waits 5 s and is then rescheduled', () => {
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
-  assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - REST_MS - 1 }), {
+  assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - MAX_EARLY_WAIT_MS - 1 }), {
     kind: 'reschedule',
-    restMs: REST_MS,
+    restMs: MAX_EARLY_WAIT_MS,
   });
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - DAY_MS }), {
     kind: 'reschedule',
-    restMs: REST_MS,
+    restMs: MAX_EARLY_WAIT_MS,
   });
 });
 
@@ -65,12 +65,18 @@ test('a retried final task publishes although its schedule time header is after 
 
 test('a final task that the queue dispatched early is rescheduled, regardless of the local clock', () => {
   const forced = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs - 20_000 };
-  assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs }), { kind: 'reschedule', restMs: REST_MS });
-  assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs - 1 }), { kind: 'reschedule', restMs: REST_MS });
+  assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs }), {
+    kind: 'reschedule',
+    restMs: MAX_EARLY_WAIT_MS,
+  });
+  assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs - 1 }), {
+    kind: 'reschedule',
+    restMs: MAX_EARLY_WAIT_MS,
+  });
   for (const aheadMs of [30_000, 3_600_000, DAY_MS]) {
     assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs + aheadMs }), {
       kind: 'reschedule',
-      restMs: REST_MS,
+      restMs: MAX_EARLY_WAIT_MS,
     });
   }
 });
@@ -84,7 +90,7 @@ test('a final task publishes if its schedule time header is truncated to seconds
 });
 
 test('B22: a hop lasts at most 29.5 days, half a day less than the Cloud Tasks limit', () => {
-  assert.equal(LONGEST_HOP_MS, 29.5 * DAY_MS);
+  assert.equal(MAX_HOP_MS, 29.5 * DAY_MS);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS), dueTimeMs);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS - 1), dueTimeMs - 1);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 90 * DAY_MS), dueTimeMs - 60.5 * DAY_MS);

@@ -12,13 +12,13 @@ import type { Message } from '../core/message.ts';
  * The furthest that a task is scheduled ahead: 29.5 days. Cloud Tasks allows 30 days
  * (https://cloud.google.com/tasks/docs/quotas), and the rest is a margin for clock skew.
  */
-export const LONGEST_HOP_MS = 29.5 * 86_400_000;
+export const MAX_HOP_MS = 29.5 * 86_400_000;
 
 /**
  * A final task that is early by at most this time waits in the process. An earlier task waits this long and is
  * rescheduled.
  */
-export const REST_MS = 5_000;
+export const MAX_EARLY_WAIT_MS = 5_000;
 
 /** The header with a task's schedule time may be cut to whole seconds. */
 const ETA_ROUNDING_MS = 1_000;
@@ -46,7 +46,7 @@ export function agreedTime(clock: Pick<Clock, 'now'>): AgreedTime {
 
 /** Returns the due time, or an intermediate time (a hop) if the due time is too far ahead for the queue. */
 export const scheduleTimeFor = (dueTimeMs: number, nowMs: number): number =>
-  Math.min(dueTimeMs, nowMs + LONGEST_HOP_MS);
+  Math.min(dueTimeMs, nowMs + MAX_HOP_MS);
 
 export type Step =
   | Readonly<{ kind: 'publish' }>
@@ -55,7 +55,7 @@ export type Step =
   /** Wait, then create the next task. */
   | Readonly<{ kind: 'reschedule'; restMs: number }>;
 
-export type Wake = Readonly<{
+export type DispatchTimes = Readonly<{
   dueTimeMs: number;
   /** The schedule time that the task was created with. */
   scheduleTimeMs: number;
@@ -68,13 +68,15 @@ export type Wake = Readonly<{
  * Only a final task, whose schedule time is the due time, can publish. A hop always creates another task, even if the
  * local clock shows that the message is due.
  */
-export function nextStep({ dueTimeMs, scheduleTimeMs, etaMs, nowMs }: Wake): Step {
+export function nextStep({ dueTimeMs, scheduleTimeMs, etaMs, nowMs }: DispatchTimes): Step {
   if (scheduleTimeMs !== dueTimeMs) return { kind: 'reschedule', restMs: 0 };
   // The queue ran the task early, for example on an operator's request. Reschedule it, so that the local clock does not
   // decide alone.
-  const ranAhead = etaMs !== undefined && etaMs < dueTimeMs - ETA_ROUNDING_MS;
-  if (ranAhead) return { kind: 'reschedule', restMs: REST_MS };
-  const early = dueTimeMs - nowMs;
-  if (early <= 0) return { kind: 'publish' };
-  return early <= REST_MS ? { kind: 'wait', milliseconds: early } : { kind: 'reschedule', restMs: REST_MS };
+  const wasDispatchedEarly = etaMs !== undefined && etaMs < dueTimeMs - ETA_ROUNDING_MS;
+  if (wasDispatchedEarly) return { kind: 'reschedule', restMs: MAX_EARLY_WAIT_MS };
+  const earlyByMs = dueTimeMs - nowMs;
+  if (earlyByMs <= 0) return { kind: 'publish' };
+  return earlyByMs <= MAX_EARLY_WAIT_MS
+    ? { kind: 'wait', milliseconds: earlyByMs }
+    : { kind: 'reschedule', restMs: MAX_EARLY_WAIT_MS };
 }

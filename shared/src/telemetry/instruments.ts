@@ -45,7 +45,7 @@ type CounterName = keyof typeof COUNTERS;
 type HistogramName = keyof typeof HISTOGRAMS;
 
 /** Histogram buckets in seconds: those of the messaging conventions, extended to the longest possible delivery. */
-const BOUNDS = [
+const BUCKET_BOUNDARIES = [
   0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 30, 60, 120, 300, 600,
 ];
 
@@ -56,48 +56,50 @@ type Instruments = Readonly<{
 }>;
 
 /** Cached per provider, because an instrument created before an SDK is registered never records anything. */
-const made = new WeakMap<MeterProvider, Instruments | 'no meter'>();
+const instrumentsByProvider = new WeakMap<MeterProvider, Instruments | 'no meter'>();
 
-export function count(name: CounterName, attributes: Attributes, by = 1): void {
-  quietly(() => {
+export function count(name: CounterName, attributes: Attributes, amount = 1): void {
+  ignoreSdkErrors(() => {
     const counters = instruments()?.counters;
     if (counters === undefined) return;
-    let known = counters.get(name);
-    if (known === undefined) {
+    let cached = counters.get(name);
+    if (cached === undefined) {
       const { name: full, ...options } = COUNTERS[name];
-      known = namesOf(name, full).map((each) => metrics.getMeter(LIBRARY).createCounter(each, options));
-      counters.set(name, known);
+      cached = namesOf(name, full).map((metricName) =>
+        metrics.getMeter(LIBRARY).createCounter(metricName, options),
+      );
+      counters.set(name, cached);
     }
-    for (const counter of known) counter.add(by, attributes);
+    for (const counter of cached) counter.add(amount, attributes);
   });
 }
 
 export function record(name: HistogramName, milliseconds: number, attributes: Attributes): void {
-  quietly(() => {
+  ignoreSdkErrors(() => {
     const histograms = instruments()?.histograms;
-    const known = histograms?.get(name);
+    const cached = histograms?.get(name);
     const value = Math.max(0, milliseconds) / 1_000;
-    if (known !== undefined) return known.record(value, attributes);
+    if (cached !== undefined) return cached.record(value, attributes);
     if (histograms === undefined) return;
     const { name: full, ...rest } = HISTOGRAMS[name];
-    const options = { ...rest, advice: { explicitBucketBoundaries: BOUNDS } };
-    const fresh = metrics.getMeter(LIBRARY).createHistogram(full, options);
-    histograms.set(name, fresh);
-    fresh.record(value, attributes);
+    const options = { ...rest, advice: { explicitBucketBoundaries: BUCKET_BOUNDARIES } };
+    const histogram = metrics.getMeter(LIBRARY).createHistogram(full, options);
+    histograms.set(name, histogram);
+    histogram.record(value, attributes);
   });
 }
 
 /** Records the current value of a gauge. */
 export function gauge(name: GaugeName, value: number, attributes: Attributes): void {
-  quietly(() => {
+  ignoreSdkErrors(() => {
     const gauges = instruments()?.gauges;
     if (gauges === undefined) return;
     const { name: full, ...options } = GAUGES[name];
-    const known =
+    const cached =
       gauges.get(name) ??
       namesOf(name, full).map((each) => metrics.getMeter(LIBRARY).createGauge(each, options));
-    gauges.set(name, known);
-    for (const each of known) each.record(value, attributes);
+    gauges.set(name, cached);
+    for (const each of cached) each.record(value, attributes);
   });
 }
 
@@ -106,7 +108,7 @@ function namesOf(metric: CounterName | GaugeName, current: string): readonly str
   return deprecated === undefined ? [current] : [current, deprecated];
 }
 
-export function quietly(work: () => void): void {
+export function ignoreSdkErrors(work: () => void): void {
   try {
     work();
   } catch {
@@ -125,11 +127,11 @@ export function isMeasured(): boolean {
 
 function instruments(): Instruments | undefined {
   const provider = metrics.getMeterProvider();
-  let known = made.get(provider);
-  if (known === undefined) {
-    const isSilent = provider.getMeter(LIBRARY) === createNoopMeter();
-    known = isSilent ? 'no meter' : { counters: new Map(), histograms: new Map(), gauges: new Map() };
-    made.set(provider, known);
+  let cached = instrumentsByProvider.get(provider);
+  if (cached === undefined) {
+    const isNoop = provider.getMeter(LIBRARY) === createNoopMeter();
+    cached = isNoop ? 'no meter' : { counters: new Map(), histograms: new Map(), gauges: new Map() };
+    instrumentsByProvider.set(provider, cached);
   }
-  return known === 'no meter' ? undefined : known;
+  return cached === 'no meter' ? undefined : cached;
 }

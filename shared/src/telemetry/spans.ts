@@ -19,7 +19,7 @@ import {
 } from '@opentelemetry/api';
 import { codeOf, stackOf } from '../core/errors.ts';
 import type { Outcome } from '../core/outcome.ts';
-import { ATTR, LIBRARY, quietly } from './instruments.ts';
+import { ATTR, LIBRARY, ignoreSdkErrors } from './instruments.ts';
 
 export type SpanParts = Readonly<{
   name: string;
@@ -58,7 +58,7 @@ export function inSpan<Value>(
   remote: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
 ): Promise<Value> {
-  if (isTracing()) return traced(parts, remote, work);
+  if (isTracing()) return runInSpan(parts, remote, work);
   return work(remote === undefined ? NO_SPAN : trace.wrapSpanContext(remote));
 }
 
@@ -72,7 +72,7 @@ export function isTracing(): boolean {
   }
 }
 
-async function traced<Value>(
+async function runInSpan<Value>(
   parts: () => SpanParts,
   remote: SpanContext | undefined,
   work: (span: Span) => Promise<Value>,
@@ -81,20 +81,20 @@ async function traced<Value>(
   let result: Promise<Value> | undefined;
   // The async wrapper keeps a synchronous throw in `work` from looking like an SDK failure, which would run it twice.
   const run = (): Promise<Value> => (result ??= (async () => work(span))());
-  quietly(() => {
-    span = start(parts(), remote);
+  ignoreSdkErrors(() => {
+    span = startSpan(parts(), remote);
     void contexts.with(trace.setSpan(tracedContext(), span), run).catch(() => {});
   });
   try {
     return await run();
   } finally {
-    quietly(() => span.end());
+    ignoreSdkErrors(() => span.end());
   }
 }
 
 /** Records the outcome on the span. An error without a code is recorded with its stack. */
 export function setOutcome(span: Span, outcome: Outcome): void {
-  quietly(() => {
+  ignoreSdkErrors(() => {
     if (!span.isRecording()) return;
     span.setAttributes(outcomeAttributes(outcome));
     if (outcome.kind === 'ack') return;
@@ -104,7 +104,7 @@ export function setOutcome(span: Span, outcome: Outcome): void {
 }
 
 export function setFailure(span: Span, code: string): void {
-  quietly(() => {
+  ignoreSdkErrors(() => {
     const type = typeOfCode(code);
     span.setAttribute('error.type', type);
     span.setStatus({ code: SpanStatusCode.ERROR, message: type });
@@ -128,14 +128,15 @@ export const errorType = (error: unknown): string => typeOfCode(codeOf(error));
  * The sender's span (`remote`) becomes the parent, and the currently active span becomes a link. A parent keeps a
  * message's whole path in one trace, at the price of traces that last as long as a delay.
  */
-function start(
+function startSpan(
   { name, kind = SpanKind.INTERNAL, attributes = {} }: SpanParts,
   remote: SpanContext | undefined,
 ): Span {
   const active = tracedContext();
   if (remote === undefined) return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes }, active);
-  const around = trace.getSpanContext(active);
-  const links: Link[] = around !== undefined && isSpanContextValid(around) ? [{ context: around }] : [];
+  const enclosingSpan = trace.getSpanContext(active);
+  const links: Link[] =
+    enclosingSpan !== undefined && isSpanContextValid(enclosingSpan) ? [{ context: enclosingSpan }] : [];
   const parent = trace.setSpanContext(active ?? ROOT_CONTEXT, remote);
   return trace.getTracer(LIBRARY).startSpan(name, { kind, attributes, links }, parent);
 }

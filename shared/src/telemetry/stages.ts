@@ -13,7 +13,7 @@ import { ATTR, type Capability, count, isMeasured, record } from './instruments.
 import { errorType, inSpan, isTracing, outcomeAttributes, setOutcome, type SpanParts } from './spans.ts';
 import { withTraceContext, remoteContext } from './trace-context.ts';
 
-const SYSTEM = { 'messaging.system': 'gcp_pubsub' };
+const SYSTEM_ATTRIBUTES = { 'messaging.system': 'gcp_pubsub' };
 
 export type DeliveryParts = Readonly<{ consumer: string; source: string; clock: Clock; log: Log }>;
 
@@ -24,9 +24,9 @@ export function observeDelivery(
   work: (log: Log) => Promise<Outcome>,
 ): Promise<Outcome> {
   const remote = remoteContext(message.attributes);
-  if (!isObserved()) return work(remote === undefined ? log : logOf(remote, log));
+  if (!isObserved()) return work(remote === undefined ? log : withTraceFields(remote, log));
   const operation = () => ({
-    ...SYSTEM,
+    ...SYSTEM_ATTRIBUTES,
     'messaging.operation.name': 'process',
     'messaging.destination.subscription.name': shortName(source),
   });
@@ -45,11 +45,11 @@ export function observeDelivery(
     },
   });
   return inSpan(parts, remote, async (span) => {
-    const began = clock.monotonic();
-    const outcome = await work(logOf(contextOf(span), log));
+    const startMs = clock.monotonic();
+    const outcome = await work(withTraceFields(contextOf(span), log));
     if (isMeasured()) {
       const failure = outcome.kind === 'ack' ? {} : { 'error.type': errorType(outcome.error) };
-      record('process', clock.monotonic() - began, { ...operation(), ...failure });
+      record('process', clock.monotonic() - startMs, { ...operation(), ...failure });
     }
     recordOutcome(span, 'delivery', consumer, outcome);
     recordFault(consumer, outcome);
@@ -83,7 +83,7 @@ export function observeStage(
 
 /** A held message runs during another message's delivery. It continues its own trace and links to that delivery. */
 export function observeHeld(message: Message, work: () => Promise<Outcome>): Promise<Outcome> {
-  const attributes = { ...SYSTEM, 'messaging.message.id': message.id };
+  const attributes = { ...SYSTEM_ATTRIBUTES, 'messaging.message.id': message.id };
   const parts = (): SpanParts => ({ name: 'process held', kind: SpanKind.CONSUMER, attributes });
   return inSpan(parts, remoteContext(message.attributes), async (span) => {
     const outcome = await work();
@@ -98,9 +98,13 @@ export function observeRepublish(
   log: Log,
   work: (log: Log) => Promise<Outcome>,
 ): Promise<Outcome> {
-  const parts = (): SpanParts => ({ name: 'republish', kind: SpanKind.CONSUMER, attributes: SYSTEM });
+  const parts = (): SpanParts => ({
+    name: 'republish',
+    kind: SpanKind.CONSUMER,
+    attributes: SYSTEM_ATTRIBUTES,
+  });
   return inSpan(parts, remoteContext(message.attributes), async (span) => {
-    const outcome = await work(logOf(contextOf(span), log));
+    const outcome = await work(withTraceFields(contextOf(span), log));
     recordOutcome(span, 'republish', 'republisher', outcome);
     recordFault('republisher', outcome);
     return outcome;
@@ -118,7 +122,7 @@ export function observePublish(
     name: `send ${shortName(outgoing.topic)}`,
     kind: SpanKind.PRODUCER,
     attributes: {
-      ...SYSTEM,
+      ...SYSTEM_ATTRIBUTES,
       'messaging.operation.name': 'send',
       'messaging.operation.type': 'send',
       'messaging.destination.name': shortName(outgoing.topic),
@@ -151,7 +155,7 @@ function recordFault(consumer: string, outcome: Outcome): void {
 /** Returns true if any SDK is registered. Without one, the wrappers call the work directly. */
 const isObserved = (): boolean => isTracing() || isMeasured();
 
-export function logOf(context: SpanContext, log: Log): Log {
+export function withTraceFields(context: SpanContext, log: Log): Log {
   const { traceId, spanId, traceFlags } = context;
   if (!isSpanContextValid(context)) return log;
   return withFields(log, { traceId, spanId, traceSampled: (traceFlags & 1) === 1 });

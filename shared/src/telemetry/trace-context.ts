@@ -7,20 +7,20 @@
  */
 import { createTraceState, isSpanContextValid, type SpanContext, trace } from '@opentelemetry/api';
 import { ATTRIBUTE } from '../core/attributes.ts';
-import { type Attributes, byteLength, hasRoom, LIMITS, type OutgoingMessage } from '../core/message.ts';
+import { type Attributes, byteLength, fitsLimits, LIMITS, type OutgoingMessage } from '../core/message.ts';
 
 /**
  * Set by the Google client that published the message: `modernAttributeName` in
  * https://github.com/googleapis/nodejs-pubsub
  */
-const GOOGLE_CLIENT = 'googclient_traceparent';
+const GOOGLE_TRACEPARENT_ATTRIBUTE = 'googclient_traceparent';
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header; a later version may have more fields at the end. */
 const TRACEPARENT = /^(?!ff)([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
 
 /** Returns the span that published the message. An invalid trace context is ignored, so it never fails a message. */
 export function remoteContext(attributes: Attributes): SpanContext | undefined {
-  const google = parse(attributes[GOOGLE_CLIENT]);
+  const google = parse(attributes[GOOGLE_TRACEPARENT_ATTRIBUTE]);
   if (google !== undefined) return google;
   const context = parse(attributes[ATTRIBUTE.traceparent]);
   const state = attributes[ATTRIBUTE.tracestate];
@@ -37,22 +37,26 @@ export function withTraceContext(
   received: Attributes = {},
   maxBytes: number = LIMITS.messageBytes,
 ): OutgoingMessage {
-  const written = outgoing.attributes[ATTRIBUTE.traceparent];
-  const isOwn = written !== undefined && written !== received[ATTRIBUTE.traceparent];
-  if (isOwn) return outgoing;
+  const existingTraceparent = outgoing.attributes[ATTRIBUTE.traceparent];
+  const isSetByAuthor =
+    existingTraceparent !== undefined && existingTraceparent !== received[ATTRIBUTE.traceparent];
+  if (isSetByAuthor) return outgoing;
   const active = activeContext();
-  if (active === undefined && written !== undefined) return outgoing;
+  if (active === undefined && existingTraceparent !== undefined) return outgoing;
   const context = active ?? remoteContext(received);
   if (context === undefined) return outgoing;
   const { [ATTRIBUTE.tracestate]: _replaced, ...others } = outgoing.attributes;
-  const plain = { ...others, [ATTRIBUTE.traceparent]: format(context) };
+  const withoutState = { ...others, [ATTRIBUTE.traceparent]: format(context) };
   const state = context.traceState?.serialize() ?? '';
   const isStateKept = state !== '' && byteLength(state) <= LIMITS.attributeValueBytes;
-  const candidates = [...(isStateKept ? [{ ...plain, [ATTRIBUTE.tracestate]: state }] : []), plain];
-  const roomy = candidates
+  const candidates = [
+    ...(isStateKept ? [{ ...withoutState, [ATTRIBUTE.tracestate]: state }] : []),
+    withoutState,
+  ];
+  const fitting = candidates
     .map((attributes) => ({ ...outgoing, attributes }))
-    .find((candidate) => hasRoom(candidate, maxBytes));
-  return roomy ?? outgoing;
+    .find((candidate) => fitsLimits(candidate, maxBytes));
+  return fitting ?? outgoing;
 }
 
 /**

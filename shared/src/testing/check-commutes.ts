@@ -9,8 +9,8 @@ import { AssertionError } from 'node:assert';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { systemClock } from '../core/clock.ts';
 import { contextFor } from '../core/context.ts';
-import { refused } from '../core/errors.ts';
-import { callable, checkOptions, holding, required } from '../core/options.ts';
+import { optionError } from '../core/errors.ts';
+import { callable, checkOptions, withProperties, required } from '../core/options.ts';
 import type { ParticipantStep } from '../sagas/participant.ts';
 
 export type CommutesOptions<Tx> = Readonly<{
@@ -27,7 +27,7 @@ export type CommutesOptions<Tx> = Readonly<{
 type Call = Readonly<{ action: 'do' | 'undo'; saga: number }>;
 
 /** Two sagas have 19 orders, three 271, four 7,365. */
-const MOST_BODIES = 3;
+const MAX_BODIES = 3;
 
 /**
  * Runs the sagas' `do` and `undo` calls in every possible order, shortest first. Two orders that leave the same sagas
@@ -50,9 +50,9 @@ export async function checkCommutes<Tx>(
   step: ParticipantStep<Tx>,
   options: CommutesOptions<Tx>,
 ): Promise<number> {
-  holding({ do: callable, undo: callable })('step', step);
+  withProperties({ do: callable, undo: callable })('step', step);
   checkOptions<CommutesOptions<Tx>>(options, {
-    bodies: required(someBodies),
+    bodies: required(checkBodies),
     reset: required(callable),
     transact: required(callable),
     observe: required(callable),
@@ -61,37 +61,37 @@ export async function checkCommutes<Tx>(
   const firstByDone = new Map<string, Readonly<{ order: readonly Call[]; data: unknown }>>();
   const neverDone = new Set(sagas);
   const orders: (readonly Call[])[] = [[]];
-  let compared = 0;
+  let comparedCount = 0;
   for (const order of orders) {
-    if (!(await play(step, options, order))) continue;
-    compared += 1;
-    const callsOf = (saga: number): number => order.filter((call) => call.saga === saga).length;
-    const done = sagas.filter((saga) => callsOf(saga) === 1);
+    if (!(await runOrder(step, options, order))) continue;
+    comparedCount += 1;
+    const callCountOf = (saga: number): number => order.filter((call) => call.saga === saga).length;
+    const done = sagas.filter((saga) => callCountOf(saga) === 1);
     for (const saga of done) neverDone.delete(saga);
-    const played = { order, data: await options.observe() };
-    const first = firstByDone.get(done.join()) ?? played;
+    const current = { order, data: await options.observe() };
+    const first = firstByDone.get(done.join()) ?? current;
     firstByDone.set(done.join(), first);
-    if (!isDeepStrictEqual(first.data, played.data)) {
-      const lines = [first, played].map(
-        (one) => `  ${show(one.order)} leaves ${inspect(one.data, { depth: null })}`,
+    if (!isDeepStrictEqual(first.data, current.data)) {
+      const lines = [first, current].map(
+        (item) => `  ${formatOrder(item.order)} leaves ${inspect(item.data, { depth: null })}`,
       );
       fail(['The step does not commute. These orders leave different data:', ...lines].join('\n'));
     }
-    for (const saga of sagas.filter((one) => callsOf(one) < 2))
-      orders.push([...order, { action: callsOf(saga) === 0 ? 'do' : 'undo', saga }]);
+    for (const saga of sagas.filter((item) => callCountOf(item) < 2))
+      orders.push([...order, { action: callCountOf(saga) === 0 ? 'do' : 'undo', saga }]);
   }
   for (const saga of neverDone)
     fail(`The step refuses bodies[${saga}] in every order. Use a body that the step accepts.`);
-  return compared;
+  return comparedCount;
 }
 
-function someBodies(path: string, value: unknown): void {
-  if (!Array.isArray(value) || value.length < 2 || value.length > MOST_BODIES)
-    throw refused(path, value, `an array of 2 to ${MOST_BODIES} bodies`);
+function checkBodies(path: string, value: unknown): void {
+  if (!Array.isArray(value) || value.length < 2 || value.length > MAX_BODIES)
+    throw optionError(path, value, `an array of 2 to ${MAX_BODIES} bodies`);
 }
 
 /** Returns false if the step refuses a `do` in this order. */
-async function play<Tx>(
+async function runOrder<Tx>(
   step: ParticipantStep<Tx>,
   options: CommutesOptions<Tx>,
   order: readonly Call[],
@@ -102,15 +102,15 @@ async function play<Tx>(
     const id = String(saga);
     try {
       await options.transact(async (transaction) => {
-        const answer = await step[action]?.(structuredClone(options.bodies[saga]), {
+        const result = await step[action]?.(structuredClone(options.bodies[saga]), {
           ...contextFor(systemClock(), { consumer: 'check' }),
           transaction,
           afterCommit: () => undefined,
           saga: { saga: 'check', id, step: 'step', key: `check/${id}/step`, attempt: 1 },
         });
-        if (action === 'do' && answer?.kind === 'refused') throw rollBack;
-        if (answer?.kind !== (action === 'do' ? 'done' : 'undone'))
-          fail(`${show(order)} ends with ${inspect(answer)}, so the saga could never finish.`);
+        if (action === 'do' && result?.kind === 'refused') throw rollBack;
+        if (result?.kind !== (action === 'do' ? 'done' : 'undone'))
+          fail(`${formatOrder(order)} ends with ${inspect(result)}, so the saga could never finish.`);
       });
     } catch (error) {
       if (error === rollBack) return false;
@@ -120,7 +120,7 @@ async function play<Tx>(
   return true;
 }
 
-const show = (order: readonly Call[]): string =>
+const formatOrder = (order: readonly Call[]): string =>
   order.map(({ action, saga }) => `${action}(bodies[${saga}])`).join(', ') || 'reset()';
 
 function fail(message: string): never {

@@ -8,7 +8,7 @@ export type MemoryPublisher = Publisher &
   Readonly<{
     published: readonly OutgoingMessage[];
     /** Fails the given call, counting from 1. With `'reply lost'`, the message is still recorded. */
-    failOn(call: number, how: 'refused' | 'reply lost'): void;
+    failOn(call: number, failureKind: 'refused' | 'reply lost'): void;
   }>;
 
 /**
@@ -24,7 +24,7 @@ export function memoryPublisher(): MemoryPublisher {
   let calls = 0;
   return {
     published,
-    failOn: (call, how) => void failures.set(call, how),
+    failOn: (call, failureKind) => void failures.set(call, failureKind),
     async publish(message) {
       calls += 1;
       checkOutgoing(message);

@@ -1,6 +1,6 @@
 /** Reads messages from a file, so that you can test a fix with the messages that failed. */
 import { ATTRIBUTE, without } from '../core/attributes.ts';
-import { refused, refusedAs, textOf } from '../core/errors.ts';
+import { optionError, describedOptionError, textOf } from '../core/errors.ts';
 import { InputError, jsonLines, readText } from '../input/index.ts';
 import type { Message } from '../core/message.ts';
 import { readEnvelope } from '../receive/envelope.ts';
@@ -8,7 +8,7 @@ import { isFields } from '../receive/fields.ts';
 import { START_MS } from './virtual-clock.ts';
 
 /** The attributes that dead-lettering adds. The handler never saw them. */
-const ADDED = [
+const DEAD_LETTER_ATTRIBUTES = [
   ATTRIBUTE.deadLetterReason,
   ATTRIBUTE.deadLetterError,
   ATTRIBUTE.deadLetterConsumer,
@@ -18,7 +18,7 @@ const ADDED = [
 /** Room for an export of large dead letters. */
 const MAX_FILE_BYTES = 256 * 1_048_576;
 
-const FORM = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attributes": { … } }';
+const EXPECTED_FORMAT = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attributes": { … } }';
 
 /**
  * Reads messages for `explore` from a JSON Lines file. Each line is a message in Pub/Sub's REST format (`data` in
@@ -31,15 +31,20 @@ const FORM = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attribu
  * const failed = recorded(new URL('letters.jsonl', import.meta.url));
  */
 export function recorded(file: string | URL): readonly Message[] {
-  if (typeof file !== 'string' && !(file instanceof URL)) throw refused('file', file, 'a path or a file URL');
+  if (typeof file !== 'string' && !(file instanceof URL))
+    throw optionError('file', file, 'a path or a file URL');
   const messages = linesOf(file).map(([value, line]) => {
     try {
       return messageOf(value, line);
     } catch (error) {
-      throw refusedAs(`line ${line} of ${String(file)}`, `not a message (${textOf(error)})`, FORM);
+      throw describedOptionError(
+        `line ${line} of ${String(file)}`,
+        `not a message (${textOf(error)})`,
+        EXPECTED_FORMAT,
+      );
     }
   });
-  if (messages.length === 0) throw refusedAs(String(file), 'empty', FORM);
+  if (messages.length === 0) throw describedOptionError(String(file), 'empty', EXPECTED_FORMAT);
   return messages;
 }
 
@@ -48,8 +53,13 @@ function linesOf(file: string | URL): readonly (readonly [value: unknown, line: 
     return [...jsonLines(readText(file, { maxBytes: MAX_FILE_BYTES }), String(file))];
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
-    if (error.line === undefined) throw refusedAs('file', `not readable (${error.message})`, FORM);
-    throw refusedAs(`line ${error.line} of ${String(file)}`, `not readable: ${error.problem}`, FORM);
+    if (error.line === undefined)
+      throw describedOptionError('file', `not readable (${error.message})`, EXPECTED_FORMAT);
+    throw describedOptionError(
+      `line ${error.line} of ${String(file)}`,
+      `not readable: ${error.problem}`,
+      EXPECTED_FORMAT,
+    );
   }
 }
 
@@ -60,5 +70,5 @@ function messageOf(value: unknown, line: number): Message {
   const message = readEnvelope({ message: { messageId: `line-${line}`, ...fields } }, '', {
     nowMs: START_MS,
   });
-  return { ...message, attributes: without(message.attributes, ADDED) };
+  return { ...message, attributes: without(message.attributes, DEAD_LETTER_ATTRIBUTES) };
 }

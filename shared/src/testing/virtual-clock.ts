@@ -40,7 +40,7 @@ const LIMIT_MS = 3_600_000;
  */
 export function virtualClock(startMs: number = START_MS): VirtualClock {
   let time = 0;
-  let suspended = 0;
+  let suspendedMs = 0;
   let order = 0;
   const timers = new Set<Timer>();
 
@@ -56,17 +56,17 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
     timers.delete(timer);
     time = Math.max(time, timer.at);
     timer.callback();
-    await settled();
+    await flushPromises();
   };
   const advance = async (milliseconds: number): Promise<void> => {
     const end = time + milliseconds;
-    await settled();
+    await flushPromises();
     for (let timer = next(); timer !== undefined && timer.at <= end; timer = next()) await fire(timer);
     time = Math.max(time, end);
   };
 
   return {
-    now: () => startMs + time + suspended,
+    now: () => startMs + time + suspendedMs,
     monotonic: () => time,
     after(milliseconds, callback) {
       const timer = { at: time + Math.max(milliseconds, 0), order: order++, callback };
@@ -76,7 +76,7 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
     advance,
     async runToIdle(limitMs = LIMIT_MS) {
       const end = time + limitMs;
-      await settled();
+      await flushPromises();
       for (let timer = next(); timer !== undefined && timer.at <= end; timer = next()) await fire(timer);
     },
     async until(done, limitMs = LIMIT_MS) {
@@ -86,7 +86,7 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
         finished = true;
       };
       done.then(finish, finish);
-      await settled();
+      await flushPromises();
       while (!finished) {
         const timer = next();
         if (timer === undefined || timer.at > end)
@@ -97,15 +97,15 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
       }
       return done;
     },
-    suspend: (milliseconds) => void (suspended += milliseconds),
+    suspend: (milliseconds) => void (suspendedMs += milliseconds),
     pending: () => timers.size,
   };
 }
 
 /** Kept from the start: fake timers replace the module's export too. */
-const nextTurn = setImmediate;
+const realSetImmediate = setImmediate;
 
 /** Lets every promise callback that can run, run: a turn of the event loop comes after all of them. */
-function settled(): Promise<void> {
-  return new Promise((resolve) => nextTurn(resolve));
+function flushPromises(): Promise<void> {
+  return new Promise((resolve) => realSetImmediate(resolve));
 }

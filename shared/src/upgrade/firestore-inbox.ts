@@ -8,13 +8,13 @@ import type { DocumentData, QueryDocumentSnapshot } from '@google-cloud/firestor
 import { forEachAtMost } from '../async/pool.ts';
 import { newRowFields } from '../outbox/firestore/rows.ts';
 import { type OutboxTarget, topicOf } from './firestore-outbox.ts';
-import { CONCURRENCY, convert, type Outcome, type Run } from './firestore-run.ts';
-import { OWN_SDK } from './firestore-sdk.ts';
+import { CONCURRENCY, convert, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
+import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 type Group = readonly [QueryDocumentSnapshot, ...QueryDocumentSnapshot[]];
 
-export function upgradeInboxRows(run: Run, collection: string, target: OutboxTarget): Promise<void> {
-  const groups = inGroups(run.scan(run.firestore.collection(collection)));
+export function upgradeInboxRows(run: UpgradeRun, collection: string, target: OutboxTarget): Promise<void> {
+  const groups = groupRows(run.scan(run.firestore.collection(collection)));
   return forEachAtMost(CONCURRENCY, groups, (group) =>
     run.attempt('inboxRows', group[0].ref.path, () => moveGroup(run, group, target), group.length),
   );
@@ -23,7 +23,7 @@ export function upgradeInboxRows(run: Run, collection: string, target: OutboxTar
 /** A row's ID is `<claim key>.<owner hash>.<position>`. Returns an empty string for an ID without a dot. */
 const groupOf = (id: string): string => id.slice(0, Math.max(0, id.lastIndexOf('.')));
 
-async function* inGroups(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIterable<Group> {
+async function* groupRows(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncIterable<Group> {
   let group: [...Group] | undefined;
   for await (const row of rows) {
     const name = groupOf(row.id);
@@ -37,7 +37,7 @@ async function* inGroups(rows: AsyncIterable<QueryDocumentSnapshot>): AsyncItera
   if (group !== undefined) yield group;
 }
 
-async function moveGroup(run: Run, group: Group, target: OutboxTarget): Promise<Outcome> {
+async function moveGroup(run: UpgradeRun, group: Group, target: OutboxTarget): Promise<UpgradeResult> {
   const rows = run.firestore.collection(target.rows);
   await run.commit((batch) => {
     for (const [index, document] of group.entries()) {
@@ -63,7 +63,7 @@ function rowFields(
   }
   const row = { id, topic: topicOf(old, project), message, group };
   return {
-    ...newRowFields(OWN_SDK, row, { ...position, lease: undefined, shards }),
+    ...newRowFields(LIBRARY_SDK, row, { ...position, lease: undefined, shards }),
     ...(createdAt !== undefined && { createdAt }),
   };
 }

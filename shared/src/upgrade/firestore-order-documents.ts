@@ -4,7 +4,7 @@
  */
 import { type QueryDocumentSnapshot, Timestamp } from '@google-cloud/firestore';
 import { hashOf } from '../core/hash.ts';
-import { heldMessage, millisOf, sortable, streamState } from '../order/firestore/documents.ts';
+import { heldMessage, millisOf, toSortableTime, streamState } from '../order/firestore/documents.ts';
 import type { StreamState } from '../order/stream-state.ts';
 import type { HeldMessage } from '../order/stream-store.ts';
 import { convert } from './firestore-run.ts';
@@ -15,7 +15,7 @@ export type OldStream = Readonly<{ consumer: string; key: string; state: StreamS
 
 /** Other values pass through for the decoder to judge. */
 const toSortable = (time: unknown): unknown =>
-  time instanceof Timestamp ? sortable('', millisOf(time)) : time;
+  time instanceof Timestamp ? toSortableTime('', millisOf(time)) : time;
 
 /** The state's `held` is 0, because the old document has no count. */
 export const decodeOldStream = (document: QueryDocumentSnapshot): OldStream =>

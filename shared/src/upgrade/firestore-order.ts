@@ -27,45 +27,45 @@ import type { StreamRef } from '../order/stream-store.ts';
 import { selectFields } from '../firestore/select.ts';
 import { countMatches, dataOf, fieldOf } from '../firestore/values.ts';
 import { decodeOldHeld, decodeOldStream } from './firestore-order-documents.ts';
-import { CONCURRENCY, type Outcome, type Run } from './firestore-run.ts';
+import { CONCURRENCY, type UpgradeResult, type UpgradeRun } from './firestore-run.ts';
 import { UpgradeProblem } from './report.ts';
-import { OWN_SDK } from './firestore-sdk.ts';
+import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 type OrderTarget = Readonly<{ collection: string; shards: number; sources: ReadonlyMap<string, string> }>;
-type Mover = Run & OrderTarget;
+type MoveContext = UpgradeRun & OrderTarget;
 
 /** Small, because `CONCURRENCY` streams each keep a page of held messages in memory. */
 const HELD_PAGE_SIZE = 20;
 const HELD_CONCURRENCY = 8;
 
-export async function upgradeOrder(run: Run, target: OrderTarget): Promise<void> {
-  const mover = { ...run, ...target };
+export async function upgradeOrder(run: UpgradeRun, target: OrderTarget): Promise<void> {
+  const context = { ...run, ...target };
   const counts = run.report.counts.orderStreams;
   const consumers = run.firestore.collection(target.collection);
   for (const parent of await run.read('list of consumers', () => consumers.listDocuments())) {
-    const before = { ...counts };
+    const countsBefore = { ...counts };
     await forEachAtMost(CONCURRENCY, run.scan(parent.collection(`${target.collection}-keys`)), (old) =>
       run.attempt('orderStreams', old.ref.path, () =>
-        old.get('v') === 'moved' ? finishMove(mover, old) : moveStream(mover, parent, old),
+        old.get('v') === 'moved' ? finishMove(context, old) : moveStream(context, parent, old),
       ),
     );
-    const hasOldStreams = counts.upgraded + counts.current > before.upgraded + before.current;
-    if (hasOldStreams && counts.failed === before.failed) {
+    const hasOldStreams = counts.upgraded + counts.current > countsBefore.upgraded + countsBefore.current;
+    if (hasOldStreams && counts.failed === countsBefore.failed) {
       await run.commit((batch) => batch.set(parent, { upgraded: true }, { merge: true }));
     }
   }
 }
 
-const heldOf = ({ collection }: Mover, stream: DocumentReference): CollectionReference =>
+const heldCollectionOf = ({ collection }: MoveContext, stream: DocumentReference): CollectionReference =>
   stream.collection(`${collection}-held`);
 
 async function moveStream(
-  mover: Mover,
+  context: MoveContext,
   parent: DocumentReference,
   old: QueryDocumentSnapshot,
-): Promise<Outcome> {
+): Promise<UpgradeResult> {
   const { consumer, key, state } = decodeOldStream(old);
-  const source = mover.sources.get(consumer);
+  const source = context.sources.get(consumer);
   if (source === undefined) {
     throw new UpgradeProblem(
       'NO_SUBSCRIPTION',
@@ -73,31 +73,31 @@ async function moveStream(
       parent.path,
     );
   }
-  const stream = parent.collection(`${mover.collection}-streams`).doc(hashOf(consumer, source, key));
-  const existing = await mover.read('read of a stream', () => stream.get());
+  const stream = parent.collection(`${context.collection}-streams`).doc(hashOf(consumer, source, key));
+  const existing = await context.read('read of a stream', () => stream.get());
   if (existing.exists) {
     // The last commit of a killed run may have been applied after this run read the page.
-    const latest = await mover.read('read of a stream', () => old.ref.get());
-    if (latest.get('v') === 'moved') return finishMove(mover, latest as QueryDocumentSnapshot);
-    throw restarted(key, state.last, fieldOf(existing, 'last'), stream);
+    const latest = await context.read('read of a stream', () => old.ref.get());
+    if (latest.get('v') === 'moved') return finishMove(context, latest as QueryDocumentSnapshot);
+    throw streamRestartedProblem(key, state.last, fieldOf(existing, 'last'), stream);
   }
 
-  const copies = await validateHeld(mover, old.ref, source);
-  if (copies > 0) await copyHeld(mover, old.ref, stream);
+  const copies = await validateHeld(context, old.ref, source);
+  if (copies > 0) await copyHeld(context, old.ref, stream);
   // Includes the messages of a restarted stream whose document the operator has deleted.
-  const waiting = heldOf(mover, stream).where('number', '>', state.last);
-  const held = await mover.read('count of held messages', () => countMatches(waiting));
+  const waiting = heldCollectionOf(context, stream).where('number', '>', state.last);
+  const held = await context.read('count of held messages', () => countMatches(waiting));
   const needsVisit = held > copies && state.blocked === null;
   const readyAt = state.readyAt ?? (needsVisit ? millisOf(old.readTime) : null);
 
-  const shard = shardOf(stream.id, mover.shards);
+  const shard = shardOf(stream.id, context.shards);
   const fields = streamDocument({ consumer, source, key }, { ...state, held, readyAt }, old, shard);
   const marker = { v: 'moved', source, ...(copies > 0 && { hasHeld: true }) };
-  await mover.commit((batch) =>
+  await context.commit((batch) =>
     batch.create(stream, fields).update(old.ref, marker, { lastUpdateTime: old.updateTime }),
   );
-  mover.report.counts.heldMessages.upgraded += copies;
-  if (copies > 0) await deleteOldHeld(mover, old.ref);
+  context.report.counts.heldMessages.upgraded += copies;
+  if (copies > 0) await deleteOldHeld(context, old.ref);
   return 'upgraded';
 }
 
@@ -113,29 +113,29 @@ function streamDocument(
     to: state.lease.to,
   };
   return {
-    ...newStreamFields(OWN_SDK, ref, state, { commit: state.commit, lease }, shard),
+    ...newStreamFields(LIBRARY_SDK, ref, state, { commit: state.commit, lease }, shard),
     // The lease keeps its original end instead of starting again at this commit.
     ...(lease !== null && { leasedAt: old.get('leasedAt') }),
   };
 }
 
-async function finishMove(mover: Mover, old: QueryDocumentSnapshot): Promise<Outcome> {
+async function finishMove(context: MoveContext, old: QueryDocumentSnapshot): Promise<UpgradeResult> {
   const { consumer, source, hasHeld } = dataOf(old);
-  const given = mover.sources.get(consumer);
-  if (given !== undefined && given !== source) {
+  const requestedSource = context.sources.get(consumer);
+  if (requestedSource !== undefined && requestedSource !== source) {
     throw new UpgradeProblem(
       'OTHER_SUBSCRIPTION',
       `An earlier run moved this stream with ${consumer}=${source}, and a stream moves only once. If that pair was wrong, restore the order collection from your backup.`,
     );
   }
-  if (hasHeld === true) await deleteOldHeld(mover, old.ref);
+  if (hasHeld === true) await deleteOldHeld(context, old.ref);
   return 'current';
 }
 
 /** Returns the number of held messages. They record their subscription, which exposes a mistyped pair. */
-async function validateHeld(mover: Mover, old: DocumentReference, source: string): Promise<number> {
+async function validateHeld(context: MoveContext, old: DocumentReference, source: string): Promise<number> {
   let count = 0;
-  for await (const document of mover.scan(heldOf(mover, old), HELD_PAGE_SIZE)) {
+  for await (const document of context.scan(heldCollectionOf(context, old), HELD_PAGE_SIZE)) {
     const held = decodeOldHeld(document);
     if (source !== '' && held.source !== source) {
       throw new UpgradeProblem(
@@ -148,21 +148,27 @@ async function validateHeld(mover: Mover, old: DocumentReference, source: string
   return count;
 }
 
-const copyHeld = (mover: Mover, old: DocumentReference, stream: DocumentReference): Promise<void> =>
-  forEachAtMost(HELD_CONCURRENCY, mover.scan(heldOf(mover, old), HELD_PAGE_SIZE), (document) => {
-    const held = decodeOldHeld(document);
-    const copy = heldOf(mover, stream).doc(hashOf(stream.id, String(held.number)));
-    return mover.commit((batch) => batch.set(copy, heldFields(held)));
-  });
-
-async function deleteOldHeld(mover: Mover, old: DocumentReference): Promise<void> {
-  await forEachAtMost(HELD_CONCURRENCY, mover.scan(selectFields(heldOf(mover, old))), ({ ref }) =>
-    mover.commit((batch) => batch.delete(ref)),
+const copyHeld = (context: MoveContext, old: DocumentReference, stream: DocumentReference): Promise<void> =>
+  forEachAtMost(
+    HELD_CONCURRENCY,
+    context.scan(heldCollectionOf(context, old), HELD_PAGE_SIZE),
+    (document) => {
+      const held = decodeOldHeld(document);
+      const copy = heldCollectionOf(context, stream).doc(hashOf(stream.id, String(held.number)));
+      return context.commit((batch) => batch.set(copy, heldFields(held)));
+    },
   );
-  await mover.commit((batch) => batch.update(old, { hasHeld: FieldValue.delete() }));
+
+async function deleteOldHeld(context: MoveContext, old: DocumentReference): Promise<void> {
+  await forEachAtMost(
+    HELD_CONCURRENCY,
+    context.scan(selectFields(heldCollectionOf(context, old))),
+    ({ ref }) => context.commit((batch) => batch.delete(ref)),
+  );
+  await context.commit((batch) => batch.update(old, { hasHeld: FieldValue.delete() }));
 }
 
-const restarted = (
+const streamRestartedProblem = (
   key: string,
   oldLast: number,
   newLast: unknown,

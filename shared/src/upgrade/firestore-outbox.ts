@@ -2,8 +2,8 @@
 import { type DocumentData, FieldValue } from '@google-cloud/firestore';
 import { newRowFields, rowOfFields, streamFields, streamStateOf } from '../outbox/firestore/rows.ts';
 import { fullTopicName } from '../publish/topic-name.ts';
-import { type Run, upgradeInPlace } from './firestore-run.ts';
-import { OWN_SDK } from './firestore-sdk.ts';
+import { type UpgradeRun, upgradeInPlace } from './firestore-run.ts';
+import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 export type OutboxTarget = Readonly<{ rows: string; project: string; shards: number }>;
 
@@ -14,7 +14,7 @@ export function topicOf({ topic }: DocumentData, project: string): string {
 }
 
 /** Sent and failed rows are converted too: gap repair, retries and repeated calls read them. */
-export const upgradeOutboxRows = (run: Run, { rows, project, shards }: OutboxTarget): Promise<void> =>
+export const upgradeOutboxRows = (run: UpgradeRun, { rows, project, shards }: OutboxTarget): Promise<void> =>
   upgradeInPlace(run, {
     kind: 'outboxRows',
     collection: run.firestore.collection(rows),
@@ -24,7 +24,7 @@ export const upgradeOutboxRows = (run: Run, { rows, project, shards }: OutboxTar
       if ((old['v'] === 2) !== (row.payload !== undefined)) {
         throw new Error('its payload reference does not match its format version');
       }
-      const { v, topic, pendingAt } = newRowFields(OWN_SDK, row, {
+      const { v, topic, pendingAt } = newRowFields(LIBRARY_SDK, row, {
         count: 1,
         index: 0,
         lease: undefined,
@@ -35,7 +35,7 @@ export const upgradeOutboxRows = (run: Run, { rows, project, shards }: OutboxTar
     },
   });
 
-export const upgradeOutboxStreams = (run: Run, collection: string): Promise<void> =>
+export const upgradeOutboxStreams = (run: UpgradeRun, collection: string): Promise<void> =>
   upgradeInPlace(run, {
     kind: 'outboxStreams',
     collection: run.firestore.collection(collection),
@@ -47,7 +47,7 @@ export const upgradeOutboxStreams = (run: Run, collection: string): Promise<void
       if (typeof key !== 'string' || typeof epoch !== 'string') throw new Error('it has no key or no epoch');
       const state = streamStateOf(id, { ...old, v: 2, blocked: halted });
       return {
-        ...streamFields(OWN_SDK, { key, epoch }, { ...state, leaseMs: Number(leaseMs) }),
+        ...streamFields(LIBRARY_SDK, { key, epoch }, { ...state, leaseMs: Number(leaseMs) }),
         leasedAt: leasedAt ?? null,
         blockedAt: haltedAt ?? null,
         halted: FieldValue.delete(),

@@ -17,8 +17,8 @@ import { forEachAtMost } from '../async/pool.ts';
 import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
 import { checkedFirestore } from '../firestore/copy.ts';
-import { isWriteRefused } from '../firestore/errors.ts';
-import { atMost, dataOf, fieldOf } from '../firestore/values.ts';
+import { isWriteRejected } from '../firestore/errors.ts';
+import { limitResults, dataOf, fieldOf } from '../firestore/values.ts';
 import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';
 
 /** A document can be 1 MiB, so the page size bounds memory. */
@@ -27,9 +27,9 @@ export const CONCURRENCY = 16;
 /** https://grpc.io/docs/guides/status-codes/ */
 const GRPC_INVALID_ARGUMENT = 3;
 
-export type Outcome = 'upgraded' | 'current';
+export type UpgradeResult = 'upgraded' | 'current';
 
-export type Run = Readonly<{
+export type UpgradeRun = Readonly<{
   firestore: Firestore;
   report: UpgradeReport;
   /** Runs one read with a timeout. */
@@ -39,10 +39,14 @@ export type Run = Readonly<{
   /** Commits the writes atomically, unless this is a dry run. Throws UpgradeProblem if Firestore rejects them. */
   commit(write: (batch: WriteBatch) => unknown): Promise<void>;
   /** Counts `size` documents under the outcome of `work`. Records an UpgradeProblem and rethrows other errors. */
-  attempt(kind: Kind, path: string, work: () => Promise<Outcome>, size?: number): Promise<void>;
+  attempt(kind: Kind, path: string, work: () => Promise<UpgradeResult>, size?: number): Promise<void>;
 }>;
 
-export function startRun(firestore: Firestore, report: UpgradeReport, onProgress: (kind: Kind) => void): Run {
+export function startRun(
+  firestore: Firestore,
+  report: UpgradeReport,
+  onProgress: (kind: Kind) => void,
+): UpgradeRun {
   const calls = boundedCalls({ callTimeout: '60s' });
   return {
     firestore: checkedFirestore(firestore),
@@ -53,7 +57,7 @@ export function startRun(firestore: Firestore, report: UpgradeReport, onProgress
       const first = query.orderBy(FieldPath.documentId()).limit(pageSize);
       for (let next: Query | undefined = first; next !== undefined; ) {
         const page: Query = next;
-        const { docs } = atMost(pageSize, await calls.call('read of a page', () => page.get()));
+        const { docs } = limitResults(pageSize, await calls.call('read of a page', () => page.get()));
         const last = docs[pageSize - 1];
         next = last && first.startAfter(last.id);
         yield* docs;
@@ -86,7 +90,7 @@ export function startRun(firestore: Firestore, report: UpgradeReport, onProgress
 }
 
 function writeProblem(error: unknown): UpgradeProblem | undefined {
-  if (isWriteRefused(error)) {
+  if (isWriteRejected(error)) {
     return new UpgradeProblem(
       'DOCUMENT_CHANGED',
       'Another process changed this document or its target during the upgrade. Stop every function, publisher and relay, then run the command again.',
@@ -94,10 +98,10 @@ function writeProblem(error: unknown): UpgradeProblem | undefined {
   }
   const cause = error instanceof Error ? error.cause : undefined;
   if (!(cause instanceof Error && 'code' in cause && cause.code === GRPC_INVALID_ARGUMENT)) return undefined;
-  return unreadable(`Firestore rejected the converted document: ${cause.message}`);
+  return unreadableDocumentProblem(`Firestore rejected the converted document: ${cause.message}`);
 }
 
-const unreadable = (reason: string, path?: string): UpgradeProblem =>
+const unreadableDocumentProblem = (reason: string, path?: string): UpgradeProblem =>
   new UpgradeProblem('UNREADABLE_DOCUMENT', `Correct or delete this document. Cause: ${reason}`, path);
 
 /** Runs a pure conversion of a document in one of the old `versions`. Any failure becomes an UpgradeProblem. */
@@ -115,13 +119,13 @@ export function convert<Result>(
     }
     return conversion(data);
   } catch (error) {
-    throw unreadable(textOf(error), document.ref.path);
+    throw unreadableDocumentProblem(textOf(error), document.ref.path);
   }
 }
 
 /** Upgrades a collection whose documents keep their paths. `update` returns the fields to set or delete. */
 export function upgradeInPlace(
-  run: Run,
+  run: UpgradeRun,
   step: Readonly<{
     kind: Kind;
     collection: CollectionReference;

@@ -2,14 +2,14 @@
 import { FieldValue } from '@google-cloud/firestore';
 import { entryOf, fieldsOf } from '../schedules/firestore/entries.ts';
 import { LEDGER_TIMES } from '../schedules/ledger.ts';
-import { dueText } from '../core/shards.ts';
-import { type Run, upgradeInPlace } from './firestore-run.ts';
-import { OWN_SDK } from './firestore-sdk.ts';
+import { dueIndexKey } from '../core/shards.ts';
+import { type UpgradeRun, upgradeInPlace } from './firestore-run.ts';
+import { LIBRARY_SDK } from './firestore-sdk.ts';
 
 /** `<consumer hash>/<milliseconds>/<ID>` */
 const OLD_SWEEP = /^[^/]+\/(\d{16})\//;
 
-export const upgradeSchedules = (run: Run, collection: string, shards: number): Promise<void> =>
+export const upgradeSchedules = (run: UpgradeRun, collection: string, shards: number): Promise<void> =>
   upgradeInPlace(run, {
     kind: 'schedules',
     collection: run.firestore.collection(collection),
@@ -20,9 +20,9 @@ export const upgradeSchedules = (run: Run, collection: string, shards: number): 
       if (entry === undefined) throw new Error('it has no fields');
       const sweepMs = OLD_SWEEP.exec(String(old['sweep']))?.[1];
       return {
-        ...fieldsOf(OWN_SDK, id, entry, LEDGER_TIMES, shards),
+        ...fieldsOf(LIBRARY_SDK, id, entry, LEDGER_TIMES, shards),
         // The stored times reflect the writer's `lostAfter` and `retention`, which the upgrade does not know.
-        ...(sweepMs !== undefined && { sweep: dueText(id, entry.ref.consumer, Number(sweepMs), shards) }),
+        ...(sweepMs !== undefined && { sweep: dueIndexKey(id, entry.ref.consumer, Number(sweepMs), shards) }),
         ...(old['expiresAt'] !== undefined && { expiresAt: old['expiresAt'] }),
         instantAt: FieldValue.delete(),
         underWay: FieldValue.delete(),

@@ -2,4 +2,4 @@ import { FieldPath, FieldValue, Timestamp } from '@google-cloud/firestore';
 import type { FirestoreSdk } from '../firestore/copy.ts';
 
 /** Only the `upgrade` command runs an upgrade, and it creates its client from the library's own copy of the package. */
-export const OWN_SDK: FirestoreSdk = { FieldPath, FieldValue, Timestamp };
+export const LIBRARY_SDK: FirestoreSdk = { FieldPath, FieldValue, Timestamp };

@@ -49,17 +49,17 @@ export class UpgradeProblem extends Error {
   }
 }
 
-const zero = (): Counts => ({ upgraded: 0, current: 0, failed: 0 });
+const emptyCounts = (): Counts => ({ upgraded: 0, current: 0, failed: 0 });
 
 export const emptyReport = (dryRun: boolean): UpgradeReport => ({
   dryRun,
   counts: {
-    schedules: zero(),
-    outboxRows: zero(),
-    outboxStreams: zero(),
-    inboxRows: zero(),
-    orderStreams: zero(),
-    heldMessages: zero(),
+    schedules: emptyCounts(),
+    outboxRows: emptyCounts(),
+    outboxStreams: emptyCounts(),
+    inboxRows: emptyCounts(),
+    orderStreams: emptyCounts(),
+    heldMessages: emptyCounts(),
   },
   problems: [],
 });

@@ -5,11 +5,11 @@
  * Converting a document on its first read would not be enough: sweeps and relays find their work through indexed fields
  * whose form has changed, so they would never read it.
  */
-import { SHARDS } from '../core/shards.ts';
+import { DEFAULT_SHARDS } from '../core/shards.ts';
 import { upgradeInboxRows } from './firestore-inbox.ts';
 import { upgradeOrder } from './firestore-order.ts';
 import { upgradeOutboxRows, upgradeOutboxStreams } from './firestore-outbox.ts';
-import { type Run, startRun } from './firestore-run.ts';
+import { type UpgradeRun, startRun } from './firestore-run.ts';
 import { upgradeSchedules } from './firestore-schedules.ts';
 import { type Counts, emptyReport, type Kind, type UpgradeReport } from './report.ts';
 
@@ -29,22 +29,29 @@ export type UpgradeOptions = Readonly<{
 }>;
 
 /** Rejects with `STORE_UNAVAILABLE` if Firestore fails. Completed conversions remain, and a new run continues. */
-export async function upgrade(firestore: Run['firestore'], options: UpgradeOptions): Promise<UpgradeReport> {
+export async function upgrade(
+  firestore: UpgradeRun['firestore'],
+  options: UpgradeOptions,
+): Promise<UpgradeReport> {
   const { project, sources, prefix = 'pubsub-guarantees', collections = {}, shards = {} } = options;
   const report = emptyReport(options.dryRun ?? false);
   const run = startRun(firestore, report, (kind) => options.onProgress?.(kind, report.counts[kind]));
   const outbox = {
     rows: collections.outboxRows ?? `${prefix}-outbox-rows`,
     project,
-    shards: shards.outbox ?? SHARDS,
+    shards: shards.outbox ?? DEFAULT_SHARDS,
   };
-  await upgradeSchedules(run, collections.schedules ?? `${prefix}-schedules`, shards.schedules ?? SHARDS);
+  await upgradeSchedules(
+    run,
+    collections.schedules ?? `${prefix}-schedules`,
+    shards.schedules ?? DEFAULT_SHARDS,
+  );
   await upgradeOutboxStreams(run, collections.outboxStreams ?? `${prefix}-outbox-streams`);
   await upgradeOutboxRows(run, outbox);
   await upgradeInboxRows(run, collections.inboxRows ?? `${prefix}-outbox`, outbox);
   await upgradeOrder(run, {
     collection: collections.order ?? `${prefix}-order`,
-    shards: shards.order ?? SHARDS,
+    shards: shards.order ?? DEFAULT_SHARDS,
     sources,
   });
   return report;

@@ -1,6 +1,6 @@
 /** The steps of an acceptance run. The project is deleted afterwards, even if a step fails. */
 import { once } from 'node:events';
-import { tallyOf } from '#shared/desk/actions/diagnosis.ts';
+import { summarizeFindings } from '#shared/desk/actions/diagnosis.ts';
 import { diagnose, type Diagnosis, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
 import { perform } from '#shared/desk/perform.ts';
 import { ASSUMPTIONS, checkAssumption, titleOf } from './assumptions/index.ts';
@@ -100,7 +100,7 @@ async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise
   let findings: Diagnosis['findings'] = [];
   const list = (): string =>
     [
-      tallyOf(findings),
+      summarizeFindings(findings),
       ...findings
         .filter(({ status }) => status !== 'ok')
         .map(({ status, check, text }) => `${status} ${check}: ${text}`),
@@ -108,7 +108,7 @@ async function waitForDoctor({ desk }: Clients, { signal, print }: Run): Promise
   const isHealthy = async (): Promise<boolean> => {
     const diagnosis = await diagnose(desk);
     ({ findings } = diagnosis);
-    if (!hasPassed(diagnosis)) print(`  Not yet: ${tallyOf(findings)}. ${findings[0]?.text}`);
+    if (!hasPassed(diagnosis)) print(`  Not yet: ${summarizeFindings(findings)}. ${findings[0]?.text}`);
     return hasPassed(diagnosis);
   };
   await poll(() => `the doctor to pass: ${list()}`, isHealthy, {

@@ -1,7 +1,7 @@
 /**
  * Checks the result of a chaos run, using only the databases' contents and the messages that the subscriber received.
  */
-import { MOST_CRASHES } from '#shared/jobs/job.ts';
+import { MAX_CRASHES } from '#shared/jobs/job.ts';
 import { hasMessage, hasSaga, isChargeRejected } from './workload.ts';
 
 /** Times are in milliseconds since the epoch. A run lasts from its claim until its rescue. */
@@ -55,7 +55,7 @@ export function attributeFaults(runs: readonly HeldRun[], faults: readonly Proce
 
 /** The store must mark a job as dead if three separate faults hit its runs. Any other dead job is a violation. */
 export const isExpectedDeath = ({ lapses }: Death): boolean =>
-  lapses.length === MOST_CRASHES && lapses.every(({ fault }) => fault !== undefined);
+  lapses.length === MAX_CRASHES && lapses.every(({ fault }) => fault !== undefined);
 
 export function describeDeath({ reason, lapses }: Death): string {
   const time = (ms: number): string => new Date(ms).toISOString().slice(11, -1);

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { COMMANDS } from '#shared/cli/commands.ts';
 import { parseCommandLine } from '#shared/cli/parser.ts';
-import type { Printed } from '#shared/cli/usage.ts';
+import type { CommandOutput } from '#shared/cli/usage.ts';
 import { request } from '#shared/contracts/dedup/store.ts';
 import { postgresClaims } from '#shared/dedup/postgres/index.ts';
 import { silent } from '#shared/core/log.ts';
@@ -31,7 +31,7 @@ if (binaries === undefined) {
     const run = async (...args: string[]): Promise<object> => {
       const parsed = parseCommandLine(COMMANDS, ['claims', ...args, '--schema', 'once'], environment);
       assert.ok(typeof parsed !== 'string');
-      return ((await parsed.command.run(parsed.request)) as Printed).object;
+      return ((await parsed.command.run(parsed.request)) as CommandOutput).object;
     };
 
     await assert.rejects(run('tidy'), { code: 'STORE_NOT_MIGRATED' });

@@ -14,7 +14,7 @@ import { readCommandLine } from '#shared/fixtures/command-line.ts';
 import type { Database } from '#shared/cli/database-options.ts';
 import { openJobs } from '#shared/cli/postgres-jobs.ts';
 import { type JobsCommand, runJobs } from '#shared/cli/run-jobs.ts';
-import type { Printed } from '#shared/cli/usage.ts';
+import type { CommandOutput } from '#shared/cli/usage.ts';
 import { silent } from '#shared/core/log.ts';
 import type { NewJob } from '#shared/jobs/job.ts';
 import type { Ending, JobStore } from '#shared/jobs/job-store.ts';
@@ -58,7 +58,7 @@ if (binaries === undefined) {
           resolve({ code: typeof error?.code === 'number' ? error.code : error === null ? 0 : -1, out, err });
         });
       });
-    const run = async (...args: string[]): Promise<Printed> => {
+    const run = async (...args: string[]): Promise<CommandOutput> => {
       const line = readCommandLine<Database & { command: JobsCommand }>(['jobs', ...args], environment);
       assert.ok(line.command.kind !== 'work');
       const { close, ...ports } = await openJobs(line);

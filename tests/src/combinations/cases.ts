@@ -8,14 +8,14 @@ import { join } from 'node:path';
 import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-file/index.ts';
 import {
   chainWarnings,
-  CLAIMING,
+  CLAIMING_KINDS,
   COMBINATION_RULES,
-  DELAYING,
+  DELAYING_KINDS,
   evaluate,
   flatten,
-  FORWARDING,
-  ORDERING,
-  ownWarnings,
+  FORWARDING_KINDS,
+  ORDERING_KINDS,
+  consumerWarnings,
   parseCondition,
   POLICIES,
   SUBSCRIBER_OPTIONS,
@@ -120,19 +120,19 @@ const subsets = (items: readonly string[], size: number): readonly (readonly str
  * not to depend on it.
  */
 function behind(kind: string, options: readonly string[]): Choice {
-  const isOrdered = ORDERING.some((each) => each === kind);
+  const isOrdered = ORDERING_KINDS.some((each) => each === kind);
   const needsOrder =
     isOrdered && !options.some((option) => ['debounce', 'latest'].includes(parentOf(option)));
   return choose('subscriber', needsOrder ? [...options, 'inOrder'] : options);
 }
 
 function* choices(): Generator<readonly Choice[]> {
-  for (const kind of ['subscriber', ...FORWARDING])
+  for (const kind of ['subscriber', ...FORWARDING_KINDS])
     for (const options of subsets(optionsOf(kind), 2)) yield [choose(kind, options)];
   // Whole stages are also combined in threes, for example `once`, `debounce` and `latest`.
   const stages = OPTIONS.filter((option) => option === parentOf(option));
   for (const options of subsets(stages, 3)) yield [choose('subscriber', options)];
-  for (const kind of FORWARDING) {
+  for (const kind of FORWARDING_KINDS) {
     for (const first of subsets(optionsOf(kind), 1))
       for (const second of subsets(OPTIONS, 1)) yield [choose(kind, first), behind(kind, second)];
   }
@@ -154,9 +154,9 @@ function consumersOf({ functions, subscribers }: Topology, [first]: readonly Cho
   return [
     ...functions.map(({ name, kind, from, subscription, returnTopic = '', deadLetterTopic }) => ({
       ...entryOf(first?.options ?? []),
-      once: CLAIMING.includes(kind),
-      inOrder: ORDERING.includes(kind),
-      later: DELAYING.includes(kind),
+      once: CLAIMING_KINDS.includes(kind),
+      inOrder: ORDERING_KINDS.includes(kind),
+      later: DELAYING_KINDS.includes(kind),
       name,
       from,
       to: 'target',
@@ -174,7 +174,7 @@ function consumersOf({ functions, subscribers }: Topology, [first]: readonly Cho
 
 function hasWarnings(chain: readonly Choice[]): boolean {
   const [first, second] = chain.map(({ kind, options }) => ({ kind, ...entryOf(options) }));
-  const own = [first, second].flatMap((consumer) => (consumer ? ownWarnings('', consumer) : []));
+  const own = [first, second].flatMap((consumer) => (consumer ? consumerWarnings('', consumer) : []));
   return [...own, ...(first && second ? chainWarnings('', second, { first }) : [])].length > 0;
 }
 

@@ -5,7 +5,7 @@ import { silent } from '#shared/core/log.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';
 import type { Desk, Stores } from '#shared/desk/core/desk.ts';
 import { parseInput } from '#shared/desk/core/parameters.ts';
-import { messageOf, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
+import { readEditedMessage, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
 import { relaunch } from '#shared/desk/dead-letters/relaunch.ts';
 import type { Item } from '#shared/desk/plans/plan.ts';
@@ -66,7 +66,7 @@ export function startDesk(world: World, broker: Broker, description: Description
       const { value: letter } = await readDeadLetter(records, candidate.id);
       const about = {
         consumer: letter.consumer,
-        change: changeIdOf((await messageOf(records, letter)).data),
+        change: changeIdOf((await readEditedMessage(records, letter)).data),
       };
       record({ kind: 'predicted', ...about, detail: candidate.class });
       if (!candidate.isIncluded) continue;

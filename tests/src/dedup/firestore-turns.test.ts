@@ -5,7 +5,7 @@ import { createFaults, type FaultRule, startFirestore } from 'pubsub-guarantees-
 import { systemClock } from '#shared/core/clock.ts';
 import { codeOf } from '#shared/core/errors.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
-import { isWriteRefused } from '#shared/firestore/errors.ts';
+import { isWriteRejected } from '#shared/firestore/errors.ts';
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
 import { documentTurns } from '#shared/firestore/turns.ts';
 
@@ -38,7 +38,7 @@ async function bed(t: TestContext) {
 
 const endings = (settled: readonly PromiseSettledResult<unknown>[]): unknown[] =>
   settled.map((one) =>
-    one.status === 'fulfilled' ? 'ok' : isWriteRefused(one.reason) ? 'refused' : one.reason,
+    one.status === 'fulfilled' ? 'ok' : isWriteRejected(one.reason) ? 'refused' : one.reason,
   );
 
 test('a single write or read is sent without batching', async (t) => {

@@ -10,7 +10,7 @@ import { ack } from '#shared/core/outcome.ts';
 import type { ClaimStore } from '#shared/dedup/claim-store.ts';
 import { claimed, claimStoreContract, request } from '#shared/contracts/dedup/store.ts';
 import { dedup } from '#shared/dedup/dedup.ts';
-import { isWriteRefused } from '#shared/firestore/errors.ts';
+import { isWriteRejected } from '#shared/firestore/errors.ts';
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 
@@ -228,8 +228,8 @@ test('a claim times out while Firestore is down, and its owner can claim the key
 
 test('B12: isWriteRefused is true only for the gRPC codes 5, 6, 9 and 10', () => {
   const withCode = (code: unknown): Error => Object.assign(new Error('text does not matter'), { code });
-  for (const code of [5, 6, 9, 10]) assert.equal(isWriteRefused(withCode(code)), true, `code ${code}`);
+  for (const code of [5, 6, 9, 10]) assert.equal(isWriteRejected(withCode(code)), true, `code ${code}`);
   for (const code of [1, 2, 3, 4, 7, 8, 12, 13, 14, 16, '6', undefined])
-    assert.equal(isWriteRefused(withCode(code)), false, `code ${String(code)}`);
-  assert.equal(isWriteRefused(storeUnavailable('ALREADY_EXISTS')), false);
+    assert.equal(isWriteRejected(withCode(code)), false, `code ${String(code)}`);
+  assert.equal(isWriteRejected(storeUnavailable('ALREADY_EXISTS')), false);
 });

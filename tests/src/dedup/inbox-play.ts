@@ -17,7 +17,7 @@ import { memoryInboxDocuments, type MemoryTransaction } from '#shared/dedup/inbo
 import type { InboxHandler } from '#shared/dedup/inbox/run.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
-import { inTurn, type NetworkFault, send } from '#shared/testing/engine/faults.ts';
+import { cycleFaults, type NetworkFault, send } from '#shared/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { faultyDocuments } from './fixture.ts';
 import { deathSites, type Site, startInboxProcess } from './inbox-process.ts';
@@ -45,7 +45,7 @@ export async function playInbox(
   const clock = virtualClock();
   const broken: string[] = [];
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
-  const nextFault = inTurn(faults);
+  const nextFault = cycleFaults(faults);
   const fault = (): NetworkFault | undefined => (hasFaults() ? nextFault() : undefined);
   const network = <Value>(_request: string, apply: () => Promise<Value>): Promise<Value> =>
     send(clock, unrepeated(fault()), apply, storeUnavailable);

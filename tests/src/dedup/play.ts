@@ -16,7 +16,7 @@ import { dedup } from '#shared/dedup/dedup.ts';
 import { type ClaimDocuments, documentClaims } from '#shared/dedup/document-claims.ts';
 import { memoryDocuments } from '#shared/dedup/memory.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
-import { inTurn, type NetworkFault } from '#shared/testing/engine/faults.ts';
+import { cycleFaults, type NetworkFault } from '#shared/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '#shared/testing/engine/process.ts';
 import { through } from '#shared/fixtures/through.ts';
@@ -85,7 +85,7 @@ export async function playOver<Records extends object>(
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
 
   const store = kind.recorded(clock);
-  const nextFault = inTurn(faults);
+  const nextFault = cycleFaults(faults);
   const records = kind.faulty(store.records, clock, (): NetworkFault | undefined => {
     const fault = nextFault();
     if (!hasFaults()) return undefined;

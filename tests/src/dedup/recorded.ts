@@ -3,7 +3,7 @@
  * was ever completed. The invariants compare each run's view with this record.
  */
 import type { Clock } from '#shared/core/clock.ts';
-import type { ClaimDocuments, ClaimWrite, Written } from '#shared/dedup/document-claims.ts';
+import type { ClaimDocuments, ClaimWrite, WriteResult } from '#shared/dedup/document-claims.ts';
 
 export type Recorded = Readonly<{
   /** Returns the owner of the key's unexpired lease. */
@@ -24,7 +24,7 @@ export function recorded(
   const owners = new Map<string, string>();
   const done = new Set<string>();
 
-  const record = (key: string, write: ClaimWrite, written: Written): Written => {
+  const record = (key: string, write: ClaimWrite, written: WriteResult): WriteResult => {
     if (written.kind === 'refused') return written;
     const sinceMs = clock.monotonic();
     const claim = claims.get(key);

@@ -7,10 +7,10 @@
  */
 import type { Clock } from '#shared/core/clock.ts';
 import type { ClaimRequest } from '#shared/dedup/claim-store.ts';
-import { type ClaimRows, ROW_VERSION, type SeenRow } from '#shared/dedup/row-claims.ts';
+import { type ClaimRows, ROW_VERSION, type ObservedRow } from '#shared/dedup/row-claims.ts';
 
 type Row = Readonly<
-  Pick<SeenRow, 'state' | 'owner' | 'fingerprint' | 'messageId'> & { token: bigint; untilMs: number }
+  Pick<ObservedRow, 'state' | 'owner' | 'fingerprint' | 'messageId'> & { token: bigint; untilMs: number }
 >;
 
 export const RULES = [
@@ -96,7 +96,7 @@ export function modelRows(clock: Clock, without?: Rule): ModelRows {
   };
 }
 
-const seenRow = ({ untilMs, token, ...row }: Row, clock: Clock): SeenRow => ({
+const seenRow = ({ untilMs, token, ...row }: Row, clock: Clock): ObservedRow => ({
   ...row,
   version: ROW_VERSION,
   token: String(token),

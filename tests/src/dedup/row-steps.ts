@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import type { ClaimRequest } from '#shared/dedup/claim-store.ts';
-import type { ClaimRows, Taking } from '#shared/dedup/row-claims.ts';
+import type { ClaimRows, TakeResult } from '#shared/dedup/row-claims.ts';
 
 type Call = 'take' | 'take without leave' | 'renew' | 'finish' | 'free';
 export type Step = Readonly<{ call: Call; key: number; owner: number }> | Readonly<{ passHours: number }>;
@@ -88,7 +88,7 @@ function requestOf(name: string, key: number, owner: number, mayTakeOver: boolea
   };
 }
 
-function shownTaking({ token, seen }: Taking, last: bigint): string {
+function shownTaking({ token, seen }: TakeResult, last: bigint): string {
   const taken =
     token === undefined ? 'refused' : BigInt(token) > last ? 'taken' : 'taken with a token of before';
   if (seen === undefined) return taken;

@@ -13,7 +13,12 @@ import { LIMITS, type Message, messageBytes } from '#shared/core/message.ts';
 import { ack, type Outcome } from '#shared/core/outcome.ts';
 import { bytesOf } from '#shared/contracts/payload/store.ts';
 import { memoryPayloads } from '#shared/payload/memory.ts';
-import { GRACE_MS, KEEP_MS, type PayloadStore, REPEAT_MARGIN_MS } from '#shared/payload/payload-store.ts';
+import {
+  GRACE_MS,
+  PAYLOAD_KEEP_MS,
+  type PayloadStore,
+  REPEAT_MARGIN_MS,
+} from '#shared/payload/payload-store.ts';
 import { opened } from '../payload/firestore-store.ts';
 import { memoryPublisher } from '#shared/testing/memory-publisher.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
@@ -169,7 +174,7 @@ test('a large message arrives intact and not early if any store, queue or publis
         }
         assert.equal(queue.pending(), 0, what);
         assert.equal(dead.published.length, 0, what);
-        await clock.advance(KEEP_MS + GRACE_MS + REPEAT_MARGIN_MS);
+        await clock.advance(PAYLOAD_KEEP_MS + GRACE_MS + REPEAT_MARGIN_MS);
         await memory.sweep({ signal });
         assert.equal(memory.stored(), 0, what);
         cases += 1;
@@ -187,7 +192,7 @@ test('a failure to mark the payload as done causes no second publish, and the pa
     memory.failOn(3, how);
     assert.deepEqual(await run(0), { status: 204 });
     assert.equal(target.published.length, 1);
-    await clock.advance(KEEP_MS + 2 * GRACE_MS);
+    await clock.advance(PAYLOAD_KEEP_MS + 2 * GRACE_MS);
     await memory.sweep({ signal });
     assert.equal(memory.stored(), 0);
   }
@@ -267,7 +272,7 @@ test('the republisher returns 409 while the payload store is down, and then publ
 test("a missing payload causes one PAYLOAD_MISSING dead letter with the task's attributes", async () => {
   const { clock, deliver, run, target, dead, memory } = world();
   await deliver(small(new Date(clock.now()), { tenant: 'a' }));
-  await clock.advance(KEEP_MS + 2 * GRACE_MS);
+  await clock.advance(PAYLOAD_KEEP_MS + 2 * GRACE_MS);
   await memory.sweep({ signal });
   assert.deepEqual(await run(0), { status: 200 });
   assert.equal(target.published.length, 0);

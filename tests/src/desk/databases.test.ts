@@ -4,7 +4,7 @@ import { after, type TestContext, test } from 'node:test';
 import { MongoClient } from 'mongodb';
 import { until } from 'pubsub-guarantees-emulator';
 import { sweepPlans } from '#shared/desk/actions/plan-engine.ts';
-import type { Report } from '#shared/desk/actions/plan-report.ts';
+import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import type { Role } from '#shared/desk/core/action.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
 import type { Desk } from '#shared/desk/core/desk.ts';
@@ -48,9 +48,9 @@ function deskAt(t: TestContext, url: string | undefined, ports: Partial<Desk> = 
   const opened = openDesk(parseDescription(DESCRIPTION), { environment, log: silent });
   t.after(opened.close);
   const desk = { ...opened, records: memoryRecords(opened.clock), ...ports };
-  const ask = async <Result = Report>(name: string, input: object = {}) =>
+  const ask = async <Result = PlanReport>(name: string, input: object = {}) =>
     (await perform(desk, EDITOR, name, input)).result as Result;
-  const apply = async ({ id }: Report) => {
+  const apply = async ({ id }: PlanReport) => {
     await ask('plans apply', { id, reason: 'mended' });
     await sweepPlans(desk, { deadline: Infinity, signal: t.signal });
     return progressOf(await ask('plans show', { id }));

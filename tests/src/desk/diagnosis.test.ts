@@ -8,10 +8,10 @@ import { test } from 'node:test';
 import { CHECKS, diagnose, hasPassed } from '#shared/desk/diagnosis/doctor.ts';
 import type { Deployment } from '#shared/desk/core/deployment.ts';
 import { readTraffic } from '#shared/desk/core/traffic.ts';
-import { proveWindows } from '#shared/desk/diagnosis/timeout-check.ts';
+import { checkConsumerTimeouts } from '#shared/desk/diagnosis/timeout-check.ts';
 import { storeUnavailable } from '#shared/core/errors.ts';
 import { deskWorld } from '#shared/fixtures/desk-world.ts';
-import { notMigrated, withMigrationCheck } from '#shared/core/unmigrated.ts';
+import { notMigratedError, withMigrationCheck } from '#shared/core/unmigrated.ts';
 import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
 import { type Change, deploymentAfter, NOW } from './google-answers.ts';
 
@@ -83,7 +83,7 @@ const BREAKS: readonly (readonly [check: string, says: RegExp, change: Change])[
   [
     'firestore.upgraded',
     /^fail .*guarantees upgrade/,
-    (w) => (w.unmigrated = async () => notMigrated('rows')),
+    (w) => (w.unmigrated = async () => notMigratedError('rows')),
   ],
   ['streams.readable', /^fail .*format/, (w) => (w.stream = { ref: w.ref, error: new Error('format 4') })],
   ['streams.readable', /^warn .*orders-sub-old/, (w) => (w.ref.source += '-old')],
@@ -330,7 +330,7 @@ test('iam.dead-lettering requires no grant if no dead-letter policy is described
 
 function prove(change: Change, isLive = false) {
   const deployment = deploymentAfter(change);
-  return proveWindows(deployment, deployment.description.functions[0]!, isLive);
+  return checkConsumerTimeouts(deployment, deployment.description.functions[0]!, isLive);
 }
 
 type Limit = readonly [

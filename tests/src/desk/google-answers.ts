@@ -9,7 +9,7 @@ import { parseDescription } from '#shared/desk/core/description.ts';
 import type { Deployment, ReadStores } from '#shared/desk/core/deployment.ts';
 import { googleCloud } from '#shared/desk/diagnosis/rest-cloud.ts';
 import { systemClock } from '#shared/core/clock.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import type { ListedStream } from '#shared/order/stream-store.ts';
 import { type MigrationCheck, withMigrationCheck } from '#shared/core/unmigrated.ts';
 import type { Exchange } from './discovery.ts';
@@ -146,7 +146,7 @@ export function healthyWorld() {
     /** Requests whose URL matches fail with this status and this `google.rpc.ErrorInfo` reason. */
     refusal: undefined as readonly [RegExp, number, string?] | undefined,
     ref,
-    stream: { ref, state: { ...freshStream(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
+    stream: { ref, state: { ...newStreamState(8), epoch: 'e' }, version: '1', nowMs: NOW } as ListedStream,
     held: [] as number[],
     counter: { next: 8, epoch: 'e' },
     claim: (async () => undefined) as ReadStores['claim'],

@@ -19,9 +19,9 @@ import { runOutbox } from '#shared/cli/run-outbox.ts';
 import { runSagas } from '#shared/cli/run-sagas.ts';
 import { runStreams } from '#shared/cli/run-streams.ts';
 import { outputOf } from '#shared/cli/usage.ts';
-import type { Report } from '#shared/desk/actions/plan-report.ts';
+import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
-import { type Desk, functionOf } from '#shared/desk/core/desk.ts';
+import { type Desk, selectConsumer } from '#shared/desk/core/desk.ts';
 import type { Call, Values } from '#shared/desk/core/view.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
 import { ACTIONS, perform } from '#shared/desk/perform.ts';
@@ -66,10 +66,12 @@ async function readingCalls(desk: Desk): Promise<ReadonlyMap<string, Call>> {
   };
   const plans = new Map<string, Call>();
   for (const [name, input] of Object.entries(drafts)) {
-    const draft = (await ask(name, input)) as Report;
+    const draft = (await ask(name, input)) as PlanReport;
     plans.set(`plans show of ${name}`, { action: 'plans show', input: { id: draft.id } });
   }
-  const edit = { id: ((await ask('dead-letters edit', { ids: id, unset: hostile('name') })) as Report).id };
+  const edit = {
+    id: ((await ask('dead-letters edit', { ids: id, unset: hostile('name') })) as PlanReport).id,
+  };
   await ask('plans apply', { ...edit, reason: hostile('why') });
   const inputs: Readonly<Record<string, Values>> = {
     'dead-letters show': { id },
@@ -165,7 +167,7 @@ async function commandsOf(
   calls: ReadonlyMap<string, Call>,
   { ofJobs, streams }: Planted,
 ): Promise<Outputs> {
-  const described = (consumer: string) => functionOf(desk.description.functions, consumer);
+  const described = (consumer: string) => selectConsumer(desk.description.functions, consumer);
   const fifo = described('fifo');
   const ofSagas = sagas(desk.storesOf(described('saga')).sagas, {
     consumer: 'saga',
@@ -211,7 +213,7 @@ async function skippedFrom(page: string, control: string): Promise<readonly stri
   const keys = partOf(await (await fetch(address)).text(), /name="keys"[^>]*>([^<]*)/);
   const body = new URLSearchParams({ keys, consumer: 'fifo' });
   const { url } = await fetch(`${control}/desk/streams/skip`, { method: 'POST', body });
-  const draft = (await (await fetch(url.replace('/desk/', '/desk/api/v1/'))).json()) as Report;
+  const draft = (await (await fetch(url.replace('/desk/', '/desk/api/v1/'))).json()) as PlanReport;
   return draft.items.map(({ id }) => id);
 }
 

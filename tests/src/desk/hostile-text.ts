@@ -9,8 +9,8 @@ import { until } from 'pubsub-guarantees-emulator';
 import sagas from '../../../desk/src/browser/scene-sagas.ts';
 import type { JobsPorts } from '#shared/cli/run-jobs.ts';
 import { contextFor } from '#shared/core/context.ts';
-import { operationsOf } from '#shared/desk/actions/streams.ts';
-import { type Desk, functionOf } from '#shared/desk/core/desk.ts';
+import { streamOperationsOf } from '#shared/desk/actions/streams.ts';
+import { type Desk, selectConsumer } from '#shared/desk/core/desk.ts';
 import { PermanentError } from '#shared/core/errors.ts';
 import { compose } from '#shared/core/compose.ts';
 import type { JobViews } from '#shared/jobs/job-views.ts';
@@ -131,14 +131,14 @@ export async function plant(desk: Desk, firestore: Firestore, log: Log): Promise
 }
 
 async function blockStream(desk: Desk, log: Log) {
-  const fifo = functionOf(desk.description.functions, 'fifo');
+  const fifo = selectConsumer(desk.description.functions, 'fifo');
   const { middleware } = orderedDelivery(desk.storesOf(fifo).streams, { clock: desk.clock });
   const attributes = { sequenceKey: hostile('sequenceKey'), sequenceEpoch: hostile('epoch'), sequence: '1' };
   await compose(() => Promise.reject(failure('stream')), [middleware])(
     { id: '1', data: Buffer.from(hostile('data')), attributes, publishTime: new Date(desk.clock.now()) },
     contextFor(desk.clock, { consumer: fifo.consumer, source: fifo.source, log }),
   );
-  return operationsOf(desk, fifo);
+  return streamOperationsOf(desk, fifo);
 }
 
 /** Uses the stream's key with a different epoch, so that the doctor reports that key. */

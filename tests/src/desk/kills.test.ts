@@ -12,7 +12,7 @@ import { startToolkit, until } from 'pubsub-guarantees-emulator';
 import { systemClock } from '#shared/core/clock.ts';
 import { contextFor } from '#shared/core/context.ts';
 import { sweepPlans } from '#shared/desk/actions/plan-engine.ts';
-import type { Report } from '#shared/desk/actions/plan-report.ts';
+import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import type { AuditRecord } from '#shared/desk/core/audit.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
 import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
@@ -50,7 +50,7 @@ test('a relaunch that is killed at 30% resumes, runs each message once and repor
     await Promise.all([desk.close(), pubsub.close()]);
     await toolkit.close();
   });
-  const ask = async <Result = Report>(name: string, input: object) =>
+  const ask = async <Result = PlanReport>(name: string, input: object) =>
     (await perform(desk, ACTOR, name, input)).result as Result;
   const context = () => contextFor(clock, { consumer: 'dedup' });
 

@@ -18,7 +18,7 @@ import { type OpenedDesk, openDesk } from '#shared/desk/firestore.ts';
 import { firestoreRecords } from '#shared/desk/firestore-records.ts';
 import { ACTIONS } from '#shared/desk/perform.ts';
 import { progressOf } from '#shared/desk/plans/plan.ts';
-import type { Report } from '#shared/desk/actions/plan-report.ts';
+import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import { PermanentError } from '#shared/core/errors.ts';
 import type { Attributes } from '#shared/core/message.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
@@ -59,7 +59,7 @@ async function json<Result>(path: string, body?: object): Promise<Result> {
     await request(path, body && { method: 'POST', headers, body: JSON.stringify(body) })
   ).json() as Promise<Result>;
 }
-const api = <Result = Report>(path: string, body?: object) => json<Result>(`/desk/api/v1/${path}`, body);
+const api = <Result = PlanReport>(path: string, body?: object) => json<Result>(`/desk/api/v1/${path}`, body);
 
 const publish = (topic: string, data: string | Buffer, attributes: Attributes = {}) =>
   desk.publisher.publish({ topic, data: Buffer.from(data), attributes });
@@ -84,11 +84,11 @@ async function shows(path: string, what: RegExp): Promise<void> {
   );
 }
 
-async function ended(id: string): Promise<Report> {
+async function ended(id: string): Promise<PlanReport> {
   await shows(`plans/show?id=${id}`, /"state":"(done|stopped)"/);
   return api(`plans/show?id=${id}`);
 }
-const apply = async ({ id }: Report) => ended((await api('plans/apply', { id, reason: 'mended' })).id);
+const apply = async ({ id }: PlanReport) => ended((await api('plans/apply', { id, reason: 'mended' })).id);
 
 recordsContract('Firestore', () => firestoreRecords(firestore, `test-${randomUUID()}`, systemClock()));
 
@@ -289,7 +289,7 @@ test('a replay sends only the missing messages and deletes its temporary subscri
   await Promise.all(['dedup-in-sub', 'dedup-out-sub', 'bystander'].map(take));
   await push({ pushEndpoint: toolkit.addresses.functions.dedup });
 
-  const classesOf = ({ classes }: Report) =>
+  const classesOf = ({ classes }: PlanReport) =>
     Object.fromEntries(classes.map(({ name, count }) => [name, count]));
   const draft = await api('replay', { ...period, maxLiveAge: '1d' });
   assert.equal(draft.state, 'draft', JSON.stringify(draft));

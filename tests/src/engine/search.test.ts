@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { drawnFaults } from './arbitraries.ts';
 import { diedEverywhere } from './died-everywhere.ts';
-import { atCalls, inTurn, randomFault } from '#shared/testing/engine/faults.ts';
+import { faultsByCall, cycleFaults, randomFault } from '#shared/testing/engine/faults.ts';
 import { callerIn, matchesIn, newTally, placesOf, plannedDeaths } from './places.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { search, searchInThreads } from './search.ts';
@@ -48,9 +48,9 @@ test('randomFrom returns the same sequence for the same seed', () => {
 });
 
 test('inTurn cycles through the faults, and atCalls returns a fault at the named call', () => {
-  const next = inTurn(['a', 'b', 'c']);
+  const next = cycleFaults(['a', 'b', 'c']);
   assert.deepEqual([next(), next(), next(), next()], ['b', 'c', 'a', 'b']);
-  const at = atCalls({ 'write 2': 'lost' });
+  const at = faultsByCall({ 'write 2': 'lost' });
   assert.deepEqual(
     [at('write'), at('read'), at('write'), at('write')],
     [undefined, undefined, 'lost', undefined],

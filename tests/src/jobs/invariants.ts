@@ -2,7 +2,7 @@
  * The invariants of jobs under any fault schedule. They are checked against the committed state and the observed runs.
  */
 import type { JobTable } from '#shared/jobs/memory/table.ts';
-import { MOST_CRASHES } from '#shared/jobs/job.ts';
+import { MAX_CRASHES } from '#shared/jobs/job.ts';
 
 export type Invariant =
   | 'nothing is lost'
@@ -64,7 +64,7 @@ export function violations(
     const effects = Number(table.values.get(`effects of ${id}`) ?? 0);
     const wanted = rows.some(({ kind, state }) => kind === 'effect' && state === 'done') ? 1 : 0;
     if (effects !== wanted) say('a job that is done has one effect', `job ${id}: ${effects} of ${wanted}`);
-    if (rows.some(({ crashes }) => crashes > MOST_CRASHES))
+    if (rows.some(({ crashes }) => crashes > MAX_CRASHES))
       say('runs are bounded', `job ${id} crashed too often`);
   }
   for (const [key, jobs] of Map.groupBy(confirmed, (job) => job.key)) {

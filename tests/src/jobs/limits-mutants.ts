@@ -1,12 +1,12 @@
 /** Mutants that each remove one rule of job limits, to check that the schedules detect it. */
-import { chooseWithin, type Usage } from '#shared/jobs/limits.ts';
+import { chooseWithinLimits, type Usage } from '#shared/jobs/limits.ts';
 import type { StoreRules } from '#shared/jobs/memory/index.ts';
 import type { Invariant, Way } from './limits-play.ts';
 
 type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
 
 const judging = (change: (usage: Usage) => Partial<Usage>): Way => ({
-  chooseWithin: (records, query, usage) => chooseWithin(records, query, { ...usage, ...change(usage) }),
+  chooseWithin: (records, query, usage) => chooseWithinLimits(records, query, { ...usage, ...change(usage) }),
 });
 type ChooseWithin = StoreRules['chooseWithin'];
 /** Replaces the limits in the claim query. */
@@ -14,7 +14,7 @@ const asking =
   (change: (limits: object) => object): ChooseWithin =>
   (records, query, usage) => {
     const roles = query.roles.map((role) => ({ ...role, limits: change(role.limits ?? {}) }));
-    return chooseWithin(records, { ...query, roles }, usage);
+    return chooseWithinLimits(records, { ...query, roles }, usage);
   };
 
 export const mutants: readonly Mutant[] = [
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'no more of a key run',
     way: {
       chooseWithin: (records, query, usage) =>
-        [...records].flatMap((record) => chooseWithin([record], query, usage)).slice(0, 2),
+        [...records].flatMap((record) => chooseWithinLimits([record], query, usage)).slice(0, 2),
     },
   },
   {

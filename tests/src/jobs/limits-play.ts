@@ -10,14 +10,14 @@ import { storeUnavailable, TransientError } from '#shared/core/errors.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
 import type { JobRecord } from '#shared/jobs/decide.ts';
-import { memoryJobsBy, STORE_RULES, type StoreRules } from '#shared/jobs/memory/index.ts';
+import { memoryJobsWithRules, STORE_RULES, type StoreRules } from '#shared/jobs/memory/index.ts';
 import { memoryJobTable } from '#shared/jobs/memory/table.ts';
 import type { JobHandler } from '#shared/jobs/outcome.ts';
-import { WORKER_RULES, workerBy } from '#shared/jobs/worker.ts';
+import { WORKER_RULES, workerWithRules } from '#shared/jobs/worker.ts';
 import { workerSettings } from '#shared/jobs/worker-options.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 import { drawnFaults } from '../engine/arbitraries.ts';
-import { inTurn, type NetworkFault } from '#shared/testing/engine/faults.ts';
+import { cycleFaults, type NetworkFault } from '#shared/testing/engine/faults.ts';
 import { type Death, type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
@@ -93,7 +93,7 @@ export async function play(
   const clock = virtualClock();
   const table = memoryJobTable();
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
-  const nextFault = inTurn(schedule.faults);
+  const nextFault = cycleFaults(schedule.faults);
   const due = plannedDeaths(schedule.deaths, died);
   const broken: Readonly<{ invariant: Invariant; text: string }>[] = [];
   const starts: Readonly<{ atMs: number; limitKey: string | undefined }>[] = [];
@@ -149,13 +149,13 @@ export async function play(
       { r: { runTimeout: '10m', retry: { min: '5s' }, limits, handle: { k: handle } } },
       { clock: process.clock, log: silent, random: () => 0.5, drainOnSigterm: false, concurrency: 4 },
     );
-    workerBy(WORKER_RULES, memoryJobsBy(watched, { clock, table, network }), settings);
+    workerWithRules(WORKER_RULES, memoryJobsWithRules(watched, { clock, table, network }), settings);
     return process;
   });
   for (const { at, slot, milliseconds } of schedule.pauses) {
     clock.after(at, () => slots.at(slot).pause(milliseconds));
   }
-  const store = memoryJobsBy(rules, { clock, table });
+  const store = memoryJobsWithRules(rules, { clock, table });
   for (const job of schedule.jobs) {
     const { at, limitKey } = job;
     const enqueue = () =>

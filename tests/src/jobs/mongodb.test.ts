@@ -18,8 +18,8 @@ import { jobsContract } from '#shared/contracts/jobs/store.ts';
 import { ERROR, jobKit, LEASE_MS, NOTHING } from '#shared/contracts/jobs/kit.ts';
 import type { HeldJob } from '#shared/jobs/job-store.ts';
 import { migrateMongodbJobs, mongodbJobs } from '#shared/jobs/mongodb/index.ts';
-import { type Database, databaseOf } from '#shared/jobs/mongodb/database.ts';
-import { leasesOf } from '#shared/jobs/mongodb/leases.ts';
+import { type Database, createJobDatabase } from '#shared/jobs/mongodb/database.ts';
+import { createLeaseOperations } from '#shared/jobs/mongodb/leases.ts';
 import { end as endProcess } from '../servers/child-processes.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import {
@@ -55,7 +55,7 @@ function suites(): void {
   const renew = async ({ id, token }: HeldJob) =>
     (await subject.store.exchange('w', 1, { renew: [{ id, token, leaseMs: LEASE_MS }], settle: [] }))
       .renewed[0]?.kind;
-  const database = (): Database => databaseOf(subject.db, 'jobs', systemClock(), 60_000);
+  const database = (): Database => createJobDatabase(subject.db, 'jobs', systemClock(), 60_000);
   const connect = (t: TestContext, port: number, options = {}) => {
     const client = new MongoClient(mongodbUrl(port), options);
     t.after(() => client.close());
@@ -107,7 +107,10 @@ function suites(): void {
   test('T7: if a rescue crashes between its two writes, the lease is lost and the next rescue completes it', async () => {
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
-    const dying = leasesOf({ ...database(), replace: () => Promise.reject(new Error('killed')) }, 0);
+    const dying = createLeaseOperations(
+      { ...database(), replace: () => Promise.reject(new Error('killed')) },
+      0,
+    );
     await assert.rejects(dying.rescue(100), /killed/);
     assert.equal(await renew(run), 'lost');
     await rescueAll();
@@ -123,7 +126,7 @@ function suites(): void {
       assert.equal(await renew(run), 'renewed');
       return revoke(...write);
     });
-    await leasesOf(db, 0).rescue(100);
+    await createLeaseOperations(db, 0).rescue(100);
     assert.deepEqual(await settle(run, { kind: 'done' }), { kind: 'settled', state: 'done' });
   });
 
@@ -372,12 +375,12 @@ function suites(): void {
     const role = roleOf();
     await enqueue(jobOf(role));
     let nowMs = 0;
-    const db = databaseOf(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
+    const db = createJobDatabase(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
     const replace = async (): Promise<boolean> => {
       nowMs += 20_000;
       return false;
     };
-    assert.deepEqual(await claim(role, {}, leasesOf({ ...db, replace }, 0)), []);
+    assert.deepEqual(await claim(role, {}, createLeaseOperations({ ...db, replace }, 0)), []);
   });
 
   for (const [does, slow, stepMs, limits, expected] of [
@@ -389,13 +392,13 @@ function suites(): void {
       const role = roleOf();
       await enqueue(...Array.from({ length: 5 }, () => jobOf(role)));
       let nowMs = 0;
-      const db = databaseOf(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
+      const db = createJobDatabase(subject.db, 'jobs', { ...systemClock(), monotonic: () => nowMs }, 60_000);
       const step = (...write: Parameters<Database['replace']>) => {
         nowMs += stepMs;
         return slow === 'primary' ? db.primary() : db.replace(...write);
       };
       const roles = [{ role, leaseMs: LEASE_MS, ...(limits && { limits }) }];
-      const claiming = claim(role, { roles }, leasesOf({ ...db, [slow]: step }, 0));
+      const claiming = claim(role, { roles }, createLeaseOperations({ ...db, [slow]: step }, 0));
       await (expected === 0 ? assert.rejects(claiming, { code: 'STORE_UNAVAILABLE' }) : claiming);
       assert.equal((await subject.store.look(role)).running, expected);
     });

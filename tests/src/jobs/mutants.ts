@@ -1,5 +1,5 @@
 /** Mutants that each remove one rule of the lease protocol, to check that the schedules detect it. */
-import { type JobRecord, choose, claim, promote, renew, rescue, settle } from '#shared/jobs/decide.ts';
+import { type JobRecord, chooseJobs, claim, promote, renew, rescue, settle } from '#shared/jobs/decide.ts';
 import type { Invariant } from './invariants.ts';
 import type { Way } from './play.ts';
 
@@ -93,7 +93,7 @@ export const mutants: readonly Mutant[] = [
     way: {
       store: {
         choose: (records, query) =>
-          choose(
+          chooseJobs(
             [...records].map((record) => ({ ...record, crashes: 0 })),
             query,
           ).map((record) => [...records].find(({ id }) => id === record.id) ?? record),

@@ -12,18 +12,18 @@ import { ack } from '#shared/core/outcome.ts';
 import type { JobRecord } from '#shared/jobs/decide.ts';
 import type { Job, NewJob } from '#shared/jobs/job.ts';
 import {
-  memoryJobsBy,
+  memoryJobsWithRules,
   type MemoryJobTransaction,
   STORE_RULES,
   type StoreRules,
 } from '#shared/jobs/memory/index.ts';
 import { memoryJobTable } from '#shared/jobs/memory/table.ts';
 import { complete, type JobContext, type JobOutcome } from '#shared/jobs/outcome.ts';
-import { WORKER_RULES, workerBy, type WorkerRules } from '#shared/jobs/worker.ts';
+import { WORKER_RULES, workerWithRules, type WorkerRules } from '#shared/jobs/worker.ts';
 import { workerSettings } from '#shared/jobs/worker-options.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
-import { inTurn } from '#shared/testing/engine/faults.ts';
+import { cycleFaults } from '#shared/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '#shared/testing/engine/process.ts';
 import { mutateStore } from './mutate-store.ts';
@@ -84,7 +84,7 @@ export async function play(
   const quietMs = clock.now() + FAULTS_END_MS + 60_000;
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
   const due = plannedDeaths(schedule.deaths, died);
-  const nextFault = inTurn(schedule.faults);
+  const nextFault = cycleFaults(schedule.faults);
   const interruptions = interrupter(clock, schedule);
   const runs: SeenRun[] = [];
   const seen: Violation[] = [];
@@ -241,7 +241,7 @@ export async function play(
     inHand.set(process, new Map());
     const wrong = schedule.skews[seat % schedule.skews.length] ?? 0;
     const skewed: Clock = { ...process.clock, now: () => clock.now() + wrong };
-    const store = memoryJobsBy(watched, {
+    const store = memoryJobsWithRules(watched, {
       clock: way.storeClock?.(clock, skewed) ?? clock,
       network: interruptions.wrap((request, send) => process.call(request as Request, send)),
       table,
@@ -257,7 +257,7 @@ export async function play(
     } as const;
     const options = { clock: skewed, log: silent, random: () => 0.5, drainOnSigterm: false, concurrency: 3 };
     const settings = workerSettings({ r: role }, options);
-    ({ owner } = workerBy({ ...WORKER_RULES, ...way.worker }, seenStore, settings));
+    ({ owner } = workerWithRules({ ...WORKER_RULES, ...way.worker }, seenStore, settings));
     return {
       process,
       store,

@@ -8,7 +8,7 @@ import { until } from 'pubsub-guarantees-emulator';
 import { NOTHING } from '#shared/contracts/jobs/kit.ts';
 import { complete, type JobHandler } from '#shared/jobs/outcome.ts';
 import { migrate, postgresJobs, type PostgresTransaction } from '#shared/jobs/postgres/index.ts';
-import { grantsOf } from '#shared/jobs/postgres/tables.ts';
+import { jobGrantStatements } from '#shared/jobs/postgres/tables.ts';
 import { worker } from '#shared/jobs/worker.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack } from '#shared/core/outcome.ts';
@@ -231,7 +231,7 @@ describe('jobs in Postgres under faults', {
       // Sets up version 4 tables and an account without server privileges.
       await pair.query(readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'));
       await pair.query(`insert into jobs.job_version values (4, now()) on conflict do nothing; ${EFFECT_TABLE};
-        create role app login; grant all on public.effect to app; ${grantsOf('jobs', { app: '*' }).join(';')}`);
+        create role app login; grant all on public.effect to app; ${jobGrantStatements('jobs', { app: '*' }).join(';')}`);
       const app = poolOf({ ...pair.config, user: 'app', application_name: 'app' });
       const open = () => postgresJobs(app, { rescueAfterStart: '2s' });
       const store = open();

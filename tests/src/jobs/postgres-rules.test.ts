@@ -8,7 +8,7 @@ import { until } from 'pubsub-guarantees-emulator';
 import { systemClock } from '#shared/core/clock.ts';
 import { silent } from '#shared/core/log.ts';
 import { connectionsOf } from '#shared/postgres/connection.ts';
-import { checkVersion, migrateBy } from '#shared/postgres/migrations.ts';
+import { checkVersion, runMigrationPlan } from '#shared/postgres/migrations.ts';
 import { startHangingProxy } from '../servers/hanging-proxy.ts';
 import { postgresBinaries, type RunningPostgres, startPostgres } from '../servers/postgres-server.ts';
 import type { NewJob } from '#shared/jobs/job.ts';
@@ -20,7 +20,7 @@ import {
   postgresJobs,
   type PostgresJobsOptions,
 } from '#shared/jobs/postgres/index.ts';
-import { TABLES_VERSION, tablesOf } from '#shared/jobs/postgres/tables.ts';
+import { TABLES_VERSION, initialTableStatements } from '#shared/jobs/postgres/tables.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { assertKeepsTrace } from './kept-trace.ts';
 import { poolOf } from './postgres-jobs.ts';
@@ -155,7 +155,7 @@ if (binaries === undefined) {
         schema: 'busy',
         table: 'job_version',
         migrations: [
-          { version: 1, statements: tablesOf('busy') },
+          { version: 1, statements: initialTableStatements('busy') },
           { version: TABLES_VERSION + 1, statements: ['alter table busy.job add column later text'] },
         ],
       };
@@ -165,7 +165,7 @@ if (binaries === undefined) {
       await long.query('select from busy.job');
       const clock = systemClock();
       let isDone = false;
-      const migrating = migrateBy(connectionsOf(pool, clock, 60_000), clock, plan).finally(
+      const migrating = runMigrationPlan(connectionsOf(pool, clock, 60_000), clock, plan).finally(
         () => (isDone = true),
       );
       const store = open({ schema: 'busy' });

@@ -1,5 +1,5 @@
 /** Mutants that each remove one rule of recurring jobs, to check that the schedules detect it. */
-import { dueOf, keyOf } from '#shared/jobs/recurrence.ts';
+import { selectDueTimes, keyOf } from '#shared/jobs/recurrence.ts';
 import type { Invariant, Way } from './recurring-play.ts';
 
 type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     name: 'missed due times are not made, whatever the policy',
     breaks: 'no due time is lost',
     way: {
-      rules: { dueOf: (one, madeMs, nowMs) => dueOf({ ...one, missed: 'skip' }, madeMs, nowMs) },
+      rules: { dueOf: (one, madeMs, nowMs) => selectDueTimes({ ...one, missed: 'skip' }, madeMs, nowMs) },
     },
   },
   {
@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
     way: {
       rules: {
         dueOf(one, madeMs, nowMs) {
-          const due = dueOf(one, madeMs, nowMs);
+          const due = selectDueTimes(one, madeMs, nowMs);
           return due && { ...due, toMs: nowMs + 180_000 };
         },
       },

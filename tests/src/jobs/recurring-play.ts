@@ -12,7 +12,7 @@ import { silent } from '#shared/core/log.ts';
 import type { JobStore } from '#shared/jobs/job-store.ts';
 import {
   memoryJobs,
-  memoryJobsBy,
+  memoryJobsWithRules,
   type MemoryJobTransaction,
   STORE_RULES,
   type StoreRules,
@@ -27,7 +27,7 @@ import {
 import { recurringJobs } from '#shared/jobs/recurring.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 import { drawnFaults } from '../engine/arbitraries.ts';
-import { inTurn, type NetworkFault } from '#shared/testing/engine/faults.ts';
+import { cycleFaults, type NetworkFault } from '#shared/testing/engine/faults.ts';
 import { type Death, type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
@@ -124,7 +124,7 @@ export async function play(
   const clock = virtualClock();
   const startMs = clock.now();
   const table = memoryJobTable();
-  const nextFault = inTurn(schedule.faults);
+  const nextFault = cycleFaults(schedule.faults);
   const due = plannedDeaths(schedule.deaths, died);
   let commits = 0;
   const faultOf = (request: Request): NetworkFault | undefined => {
@@ -156,7 +156,7 @@ export async function play(
     const wrong = schedule.skews[slot] ?? 0;
     const own: Clock = { ...process.clock, now: () => clock.now() + wrong };
     const { mayDecide = STORE_RULES.mayDecide } = way;
-    const built = memoryJobsBy(
+    const built = memoryJobsWithRules(
       { ...STORE_RULES, mayDecide },
       {
         clock,

@@ -11,7 +11,7 @@ import { memoryJobTable } from '#shared/jobs/memory/table.ts';
 import { complete, type JobContext, type JobOutcome } from '#shared/jobs/outcome.ts';
 import { worker } from '#shared/jobs/worker.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { atCalls, type Fault } from '#shared/testing/engine/faults.ts';
+import { faultsByCall, type Fault } from '#shared/testing/engine/faults.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 
 type Handle = (job: Job, context: JobContext<MemoryJobTransaction>) => Promise<JobOutcome>;
@@ -31,7 +31,7 @@ function world() {
   const start = ({ handle, faults = {}, wrongMs = 0, concurrency = 1 }: Parts) => {
     const process = startProcess(clock, {
       lost: (_request, how) => storeUnavailable(how),
-      faultOf: atCalls(faults),
+      faultOf: faultsByCall(faults),
     });
     const own: Clock = { ...process.clock, now: () => clock.now() + wrongMs };
     const line = (_text: string, { event }: LogFields = {}): void => void events.push(event);

@@ -10,7 +10,7 @@ import type { Handler } from '#shared/core/handler.ts';
 import { ack, type Outcome } from '#shared/core/outcome.ts';
 import { streamWorkers } from '#shared/order/in-order.ts';
 import { streamPolicy } from '#shared/order/options.ts';
-import { permits } from '#shared/order/permits.ts';
+import { createPermits } from '#shared/order/permits.ts';
 import { randomFrom } from '#shared/testing/engine/random.ts';
 import { type Bench, bench, CONSUMER, kindOf, LEASE_MS, messageOf, type Worker } from './bench.ts';
 import type { Store } from './faulty-store.ts';
@@ -253,13 +253,13 @@ test('P16: without crashes, streams never wait for a permit and use the expected
         return late(() => store.commit(ref, seen, change));
       },
     };
-    const built = permits(clock);
+    const built = createPermits(clock);
     const asked: string[] = [];
     const workers = streamWorkers(streamPolicy(counted, { clock }), {
       ...built,
       opened: (milliseconds) => Promise.resolve(void asked.push(`waits ${milliseconds} ms`)),
-      asking: (context, run) =>
-        built.asking(context, async (permit) => {
+      runWithPermit: (context, run) =>
+        built.runWithPermit(context, async (permit) => {
           const result = await run(permit);
           if ('asks' in result) asked.push(result.asks);
           return result;

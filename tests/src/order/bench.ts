@@ -13,7 +13,7 @@ import type { StreamState } from '#shared/order/stream-state.ts';
 import { type MemoryStreams, memoryStreams } from '#shared/order/memory.ts';
 import type { StreamOptions } from '#shared/order/options.ts';
 import type { StreamSweep } from '#shared/order/sweep.ts';
-import { atCalls, type Fault } from '#shared/testing/engine/faults.ts';
+import { faultsByCall, type Fault } from '#shared/testing/engine/faults.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { faultyStore, lost, type Request, type Store } from './faulty-store.ts';
 
@@ -96,7 +96,7 @@ export function bench(options: Partial<StreamOptions> & Readonly<{ maxHeldBytes?
       callMs = 0,
     } = {}) {
       const slow: Fault = { kind: 'none', beforeMs: callMs / 2, afterMs: callMs / 2 };
-      const faultOf = atCalls(faults);
+      const faultOf = faultsByCall(faults);
       const { call } = startProcess<Request>(clock, {
         faultOf: (request) => faultOf(request) ?? (callMs > 0 ? slow : undefined),
         lost,

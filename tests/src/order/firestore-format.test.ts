@@ -10,11 +10,11 @@ import { codeOf } from '#shared/core/errors.ts';
 import { firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
 import { heldAs, newStream, patchOf } from '#shared/fixtures/stream-samples.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
-import { freshStream, type StreamFields } from '#shared/order/stream-state.ts';
+import { newStreamState, type StreamFields } from '#shared/order/stream-state.ts';
 import type { HeldMessage, StreamAdmin, StreamRef, StreamStore } from '#shared/order/stream-store.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
-const FRESH = freshStream(1);
+const FRESH = newStreamState(1);
 
 for (const [name, open] of firestoreServers('off')) {
   suite(`the stored stream format on ${name}`, () => {

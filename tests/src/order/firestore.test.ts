@@ -25,10 +25,10 @@ import { streamStoreContract } from '#shared/contracts/order/store.ts';
 import { deliveryContract } from '#shared/contracts/order/delivery.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import type { StreamStore, StreamTransaction } from '#shared/order/stream-store.ts';
 
-const FRESH = freshStream(1);
+const FRESH = newStreamState(1);
 const NEW = { version: undefined, state: FRESH };
 
 for (const [name, open] of firestoreServers('off')) {

@@ -5,7 +5,7 @@ import { ConfigError, TransientError } from '#shared/core/errors.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { ack, type Outcome, retry } from '#shared/core/outcome.ts';
 import { orderedDelivery } from '#shared/order/in-order.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import type { StreamOptions } from '#shared/order/options.ts';
 import { bench, kindOf, LEASE_MS, messageOf, REF, type Worker } from './bench.ts';
 
@@ -151,7 +151,7 @@ test('a stale delivery runs the held messages that are due in its stream', async
     readyAt: clock.now(),
     recentHashes: [...state().recentHashes, ''],
   };
-  await store.commit(ref, { version, state: freshStream(1) }, { patch });
+  await store.commit(ref, { version, state: newStreamState(1) }, { patch });
   assert.equal(kindOf(await worker().deliver(1)), 'ack stale');
   assert.deepEqual([state().last, state().readyAt], [3, null]);
 });
@@ -162,7 +162,7 @@ test('a sweep does not take over a live lease, even if its stream is due', async
   const lease = { owner: 'another', lengthMs: LEASE_MS, to: 1 };
   await store.commit(
     ref,
-    { version: undefined, state: freshStream(1) },
+    { version: undefined, state: newStreamState(1) },
     { patch: { commit: 'test', lease, readyAt: clock.now() - 1 } },
   );
   assert.deepEqual(await worker().sweep(), {
@@ -301,7 +301,7 @@ test('B15: a message inside a range that was skipped is a LATE_ARRIVAL', async (
   const skipped = [{ from: 2, to: 4 }];
   await store.commit(
     ref,
-    { version: undefined, state: freshStream(1) },
+    { version: undefined, state: newStreamState(1) },
     { patch: { commit: 'test', last: 4, skipped } },
   );
   const { deliver } = worker();

@@ -1,5 +1,5 @@
 /** Tests P16 with several process-killing messages at once, and the mutants that the schedules must detect. */
-import { type Permits, permits } from '#shared/order/permits.ts';
+import { type Permits, createPermits } from '#shared/order/permits.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, schedules, type Way } from './killers.ts';
 
@@ -11,7 +11,7 @@ type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
 const changed =
   (change: (built: Permits) => Partial<Permits>): Way =>
   (clock) => {
-    const built = permits(clock);
+    const built = createPermits(clock);
     return { ...built, ...change(built) };
   };
 
@@ -40,8 +40,8 @@ const mutants: readonly Mutant[] = [
   {
     name: 'what has run alone keeps its permit',
     breaks: 'end',
-    way: changed(({ asking }) => ({
-      asking: (context, run) =>
+    way: changed(({ runWithPermit: asking }) => ({
+      runWithPermit: (context, run) =>
         asking(context, async (permit) => {
           const result = await run(permit);
           return permit === 'alone' ? new Promise(() => undefined) : result;

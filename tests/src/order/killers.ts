@@ -9,7 +9,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { streamWorkers } from '#shared/order/in-order.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
 import { streamPolicy } from '#shared/order/options.ts';
-import { type Permits, permits } from '#shared/order/permits.ts';
+import { type Permits, createPermits } from '#shared/order/permits.ts';
 import { isSuspect } from '#shared/order/stream-state.ts';
 import { streamSweep } from '#shared/order/sweep.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
@@ -58,7 +58,7 @@ type Violation = Readonly<{ invariant: Invariant; text: string }>;
 /** Creates the permits that decide which messages a process may start. */
 export type Way = (clock: Clock) => Permits;
 
-export const asBuilt: Way = permits;
+export const asBuilt: Way = createPermits;
 
 const SWEEP_EVERY_MS = 10_000;
 const LEASE_MS = 12_000;

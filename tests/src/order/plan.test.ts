@@ -1,18 +1,18 @@
-/** Table tests for `plan`. Each row gives the stream state, the waiting deliveries and the expected step. */
+/** Table tests for `planCycle`. Each row gives the stream state, the waiting deliveries and the expected step. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compose } from '#shared/core/compose.ts';
 import { ack } from '#shared/core/outcome.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { newProgress } from '#shared/order/batch.ts';
-import type { Situation } from '#shared/order/draft.ts';
+import type { PlanInput } from '#shared/order/draft.ts';
 import { heldView } from '#shared/order/held-view.ts';
 import { delivery, type Delivery, visit } from '#shared/order/mailbox.ts';
 import type { Permit } from '#shared/order/permits.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
 import { streamPolicy } from '#shared/order/options.ts';
-import { plan } from '#shared/order/plan.ts';
-import { freshStream, type StreamState } from '#shared/order/stream-state.ts';
+import { planCycle } from '#shared/order/plan.ts';
+import { newStreamState, type StreamState } from '#shared/order/stream-state.ts';
 import { kindOf, messageOf } from './bench.ts';
 import { heldAs } from '#shared/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
@@ -54,7 +54,7 @@ function waiting(number: number): Delivery {
   return one;
 }
 
-/** Runs `plan` and returns a short summary of the step. */
+/** Runs `planCycle` and returns a short summary of the step. */
 function planned({
   state = {},
   held = [],
@@ -67,7 +67,7 @@ function planned({
   permit = 'open',
   closedForMs,
 }: Given) {
-  const document = { ...freshStream(1), held: held.length + unknown, ...state };
+  const document = { ...newStreamState(1), held: held.length + unknown, ...state };
   const view = heldView({ ...document, held: unknown });
   view.changed(held.map(heldAs), [], document.last);
   const entries = (ran ?? []).map((number) => ({
@@ -85,7 +85,7 @@ function planned({
   };
   const progress = ran === undefined ? undefined : newProgress(batch);
   for (const entry of entries) progress?.done.push({ entry, outcome: ack() });
-  const situation: Situation = {
+  const situation: PlanInput = {
     policy,
     state: document,
     isFresh,
@@ -106,7 +106,7 @@ function planned({
     mayStart: closedForMs === undefined,
     owner: 'next',
   };
-  const step = plan(situation);
+  const step = planCycle(situation);
   if (step.kind === 'look') return { look: step.pages[0] };
   if (step.kind !== 'complete') return { needs: step.kind };
   const { fields, create, remove, answers, keep, batch: started, asks, waits, endsVisit, wakeAt } = step;

@@ -9,7 +9,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { type VirtualClock, virtualClock } from '#shared/testing/virtual-clock.ts';
 import { memoryStreams, type MemoryStreams } from '#shared/order/memory.ts';
 import { type StreamOptions, type StreamPolicy, streamPolicy } from '#shared/order/options.ts';
-import { isDue, progress } from '#shared/order/stream-state.ts';
+import { isDue, advanceFields } from '#shared/order/stream-state.ts';
 import { type StreamSweep, streamSweep } from '#shared/order/sweep.ts';
 import type { VisitContext, VisitStream } from '#shared/order/mailbox.ts';
 import { type StreamWake, streamWake } from '#shared/order/wake.ts';
@@ -55,7 +55,7 @@ export function visiting(
     const end = held.findIndex(({ number }, index) => number !== state.last + 1 + index);
     const run = end === -1 ? held : held.slice(0, end);
     const hashes = run.map(({ hash }) => hash);
-    const fields = { ...progress(state, hashes), held: state.held - run.length, readyAt: null };
+    const fields = { ...advanceFields(state, hashes), held: state.held - run.length, readyAt: null };
     const change = { patch: patchOf(fields), remove: run.map(({ number }) => number) };
     const committed = await policy.store.commit(ref, { version, state }, change);
     if (committed === undefined) return { taken: false, drained: 0 };

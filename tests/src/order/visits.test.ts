@@ -6,7 +6,7 @@ import { codeOf, PermanentError, TransientError } from '#shared/core/errors.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { silent } from '#shared/core/log.ts';
 import { ack, deadLetter, retry } from '#shared/core/outcome.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import { type Bench, bench, CONSUMER, LEASE_MS, messageOf, SOURCE } from './bench.ts';
 import { patchOf } from '#shared/fixtures/stream-samples.ts';
 import type { VisitContext } from '#shared/order/mailbox.ts';
@@ -71,7 +71,7 @@ test("P5: a sweep releases a crashed process's stream that has no held messages"
   const { clock, store, worker, state } = bed;
   const lease = { owner: 'dead', lengthMs: 1_000, to: 1 };
   const patch = patchOf({ lease, readyAt: clock.now() + 1_000 });
-  await store.commit(K, { version: undefined, state: freshStream(1) }, { patch });
+  await store.commit(K, { version: undefined, state: newStreamState(1) }, { patch });
   await clock.advance(2_000);
   assert.deepEqual(await worker().sweep(), { ...nothing, isWhole: true, due: 1, done: 1, failed: 0 });
   assert.deepEqual([state().lease, state().readyAt, state().attempts], [null, null, 1]);

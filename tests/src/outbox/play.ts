@@ -18,7 +18,7 @@ import { type Added, outbox, type SlotOptions } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { type Invariant, type Outcome, violations } from './invariants.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
-import { inTurn } from '#shared/testing/engine/faults.ts';
+import { cycleFaults } from '#shared/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { type Schedule, type Site, FAULTS_END_MS } from './schedule.ts';
@@ -104,7 +104,7 @@ export async function play(
   const outcomes: Outcome[] = calls.map(() => ({ kind: 'unknown' }));
   const due = plannedDeaths(deaths, died);
 
-  const nextFault = inTurn(faults);
+  const nextFault = cycleFaults(faults);
   let ids = 0;
   const isIn = (times: typeof down): boolean =>
     times.some(({ at, milliseconds }) => {

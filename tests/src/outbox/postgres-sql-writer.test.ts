@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { silent } from '#shared/core/log.ts';
-import { shardOf, SHARDS } from '#shared/core/shards.ts';
+import { shardOf, DEFAULT_SHARDS } from '#shared/core/shards.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { inTransaction, migrateOutbox, postgresOutbox } from '#shared/outbox/postgres/index.ts';
 import { OUTBOX_TABLES } from '#shared/outbox/postgres/tables.ts';
@@ -30,7 +30,7 @@ test('writing to the outbox with plain SQL', {
   });
   let schemas = 0;
 
-  async function open(shards = SHARDS) {
+  async function open(shards = DEFAULT_SHARDS) {
     const schema = `box${(schemas += 1)}`;
     await migrateOutbox(pool, { schema });
     const store = postgresOutbox(pool, { schema, shards, projectId: 'shop' });
@@ -183,7 +183,7 @@ test('writing to the outbox with plain SQL', {
       `select * from ${schema}.outbox_row`,
     );
     for (const { key, epoch, shard } of rows)
-      assert.equal(shard, shardOf(JSON.stringify([key, epoch]), SHARDS));
+      assert.equal(shard, shardOf(JSON.stringify([key, epoch]), DEFAULT_SHARDS));
   });
 
   await suite.test('an insert from an outdated snapshot fails with a serialization error', async (t) => {

@@ -129,7 +129,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
 
   test("a call that is queued behind a handler's hung statement fails at its own timeout", async () => {
     const clock = virtualClock();
-    const { ownWithin, query } = await connectionsOf(admin, clock, LIMIT_MS).take();
+    const { userQueriesWithin: ownWithin, query } = await connectionsOf(admin, clock, LIMIT_MS).take();
     const left = assert.rejects(ownWithin(2 * LIMIT_MS).query('select pg_sleep(600)'));
     await assert.rejects(clock.until(query('a completion', 'select 1')), { code: 'STORE_UNAVAILABLE' });
     await left;

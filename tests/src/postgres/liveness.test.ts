@@ -9,7 +9,7 @@ import { silent } from '#shared/core/log.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
 import { backendReaper, tagStatement } from '#shared/postgres/abandoned.ts';
 import { connectionsOf } from '#shared/postgres/connection.ts';
-import { listening } from '#shared/postgres/listen.ts';
+import { listenForNotifications } from '#shared/postgres/listen.ts';
 import { inTransaction } from '#shared/postgres/transaction.ts';
 import { aRecord } from '#shared/fixtures/saga-samples.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
@@ -176,7 +176,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     let opened = 0;
     const open = (): Client => ((opened += 1), new Client({ ...server.config, port: proxy.port }));
     const ports = { open, clock, log: silent, random: () => 0.5 };
-    const done = listening(ports, 'wake-up', (payload) => received.push(payload), stop.signal);
+    const done = listenForNotifications(ports, 'wake-up', (payload) => received.push(payload), stop.signal);
     await until(() => received.length === 1);
     proxy.silenceAll();
     for (let seconds = 0; seconds < 30; seconds += 1) if (opened === 1) await clock.advance(1_000);

@@ -11,7 +11,7 @@ import type { Handler } from '#shared/core/handler.ts';
 import { jsonLog, silent } from '#shared/core/log.ts';
 import { ack, deadLetter, retry } from '#shared/core/outcome.ts';
 import { memoryPublisher, virtualClock } from '#shared/testing/index.ts';
-import { growingPauses } from '#shared/receive/pauses.ts';
+import { createNackBackoff } from '#shared/receive/pauses.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
@@ -262,7 +262,7 @@ test('the receiver keeps running if the handler only sometimes returns no outcom
 });
 
 test('the backoff tracks a bounded number of failed messages', () => {
-  const pauses = growingPauses({ min: '1s', max: '8s' }, 3_600_000);
+  const pauses = createNackBackoff({ min: '1s', max: '8s' }, 3_600_000);
   const failed = (id: string): number =>
     pauses.failed(id, { kind: 'retry', error: new Error('no') }, 3_600_000);
   assert.deepEqual([failed('first'), failed('first'), failed('first')], [1_000, 2_000, 4_000]);

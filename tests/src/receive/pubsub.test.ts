@@ -11,7 +11,7 @@ import { ack, retry } from '#shared/core/outcome.ts';
 import { pubsubPublisher } from '#shared/publish/pubsub.ts';
 import { checkNode } from '#shared/google/pubsub-start.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
-import { answer } from '#shared/receive/pubsub-message.ts';
+import { ackOrNack } from '#shared/receive/pubsub-message.ts';
 import { refusal } from '#shared/fixtures/refusal.ts';
 
 // Otherwise the client probes for Google's metadata server and logs a warning.
@@ -234,8 +234,8 @@ test('B53: an ack that an exactly-once subscription rejects is logged instead of
     ackWithResponse: () => Promise.reject(refusal),
     nackWithResponse: () => Promise.resolve('SUCCESS'),
   } as unknown as ClientMessage;
-  await answer(received, true, log);
-  await answer(received, false, log);
+  await ackOrNack(received, true, log);
+  await ackOrNack(received, false, log);
   assert.equal(lines.length, 1);
   assert.match(lines[0] ?? '', /"messageId":"42","answer":"ack","code":"INVALID"/);
 });

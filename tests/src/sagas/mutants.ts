@@ -4,7 +4,7 @@
  */
 import { codeOf } from '#shared/core/errors.ts';
 import { ack } from '#shared/core/outcome.ts';
-import { type Instance, isDecided, openAction } from '#shared/sagas/instance.ts';
+import { type Instance, isPastPointOfNoReturn, awaitedActionOf } from '#shared/sagas/instance.ts';
 import { answering, finding, hearing, mapPlan, mapSteps, notKeeping, planning } from './mutations.ts';
 import type { Way } from './play.ts';
 import type { Invariant } from './promises.ts';
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     way: {
       rules: hearing((event, { steps }) => {
         if (event.kind !== 'reply') return event;
-        const open = Object.entries(steps).find(([, step]) => openAction(step) === event.action);
+        const open = Object.entries(steps).find(([, step]) => awaitedActionOf(step) === event.action);
         return open === undefined ? event : { ...event, step: open[0] };
       }),
     },
@@ -153,7 +153,7 @@ export const mutants: readonly Mutant[] = [
     way: {
       rules: planning((found, event, _definition, nowMs) => {
         const isAborted = event.kind === 'cancel' || (found.deadlineAtMs ?? Infinity) <= nowMs;
-        if (!isAborted || found.state !== 'running' || !isDecided(found)) return found;
+        if (!isAborted || found.state !== 'running' || !isPastPointOfNoReturn(found)) return found;
         return mapPlan(found, (step) => ({ ...step, kind: step.kind === 'begun' ? 'begun' : 'compensable' }));
       }),
     },

@@ -25,7 +25,7 @@ import type { SagaDefinition } from '#shared/sagas/definition.ts';
 import { isEnded } from '#shared/sagas/instance.ts';
 import { memorySagas, memoryStepRecords } from '#shared/sagas/memory/index.ts';
 import { operatorMessage, startMessage } from '#shared/sagas/messages.ts';
-import { orchestratorBy } from '#shared/sagas/orchestrator.ts';
+import { createOrchestratorWith } from '#shared/sagas/orchestrator.ts';
 import { outsideParticipant } from '#shared/sagas/outside-participant.ts';
 import { participant } from '#shared/sagas/participant.ts';
 import type { SagaStore } from '#shared/sagas/saga-store.ts';
@@ -34,7 +34,7 @@ import { sweepSagas } from '#shared/sagas/sweep.ts';
 import { virtualClock } from '#shared/testing/index.ts';
 import { INBOX_REQUESTS, inboxDocumentsOf } from '../dedup/inbox-process.ts';
 import { supervise } from '#shared/fixtures/supervisor.ts';
-import { inTurn, type NetworkFault, send } from '#shared/testing/engine/faults.ts';
+import { cycleFaults, type NetworkFault, send } from '#shared/testing/engine/faults.ts';
 import { type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { through } from '#shared/fixtures/through.ts';
@@ -93,8 +93,8 @@ export async function playSagas(
   const { faults, fates, deaths, pauses, sagas, isSwept } = schedule;
   const clock = virtualClock();
   const hasFaults = (): boolean => clock.monotonic() < FAULTS_END_MS;
-  const nextFault = inTurn(faults);
-  const nextFate = inTurn(fates);
+  const nextFault = cycleFaults(faults);
+  const nextFate = cycleFaults(fates);
   const fault = (): NetworkFault | undefined => (hasFaults() ? nextFault() : undefined);
   const broken: Violation[] = [];
   const effects = newEffects();
@@ -154,7 +154,7 @@ export async function playSagas(
       compose(inbox(store, { clock: process.clock, publisher })(handler), []);
     const [one, two] = definitions;
     const known = slot === 0 ? definitions : (way.secondKnows?.(one, two) ?? [one]);
-    const orchestrator = orchestratorBy<MemoryTransaction>(
+    const orchestrator = createOrchestratorWith<MemoryTransaction>(
       way.rules?.(decide) ?? decide,
       way.store?.(watched) ?? watched,
       known,

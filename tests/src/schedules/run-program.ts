@@ -13,7 +13,7 @@ import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import type { Ledger } from '#shared/schedules/ledger.ts';
 import type { MemoryLedger } from '#shared/schedules/memory.ts';
 import { play, type PlayOptions, reasonOf, START } from './play.ts';
-import { atCalls, send } from '#shared/testing/engine/faults.ts';
+import { faultsByCall, send } from '#shared/testing/engine/faults.ts';
 import { through } from '#shared/fixtures/through.ts';
 import { arrivalsOf, type Op, type Port, type Program, sentAt } from './programs.ts';
 
@@ -65,7 +65,7 @@ export async function runProgram(way: Way, { ops, faults, latencies }: Program):
   const runs: Run[] = [];
   const purged = new Set<Task>();
   // If two faults target the same call, the first applies.
-  const faultOf = atCalls(
+  const faultOf = faultsByCall(
     Object.fromEntries(faults.toReversed().map(({ port, call: nth, how }) => [`${port} ${nth}`, how])),
   );
   const ask = <Result>(port: Port, work: () => Promise<Result>): Promise<Result> =>

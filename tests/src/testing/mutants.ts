@@ -9,7 +9,7 @@ import type { Level } from '#shared/testing/explore/search.ts';
 import { inOrderStage } from '#shared/testing/explore/stages/in-order.ts';
 import { laterStage } from '#shared/testing/explore/stages/later.ts';
 import { onceStage } from '#shared/testing/explore/stages/once.ts';
-import { outboxOver } from '#shared/testing/explore/stages/outbox.ts';
+import { createOutboxStage } from '#shared/testing/explore/stages/outbox.ts';
 import { mutants as ofOnce } from '../dedup/mutants.ts';
 import { asBuilt as onceAsBuilt } from '../dedup/play.ts';
 import * as ofOrder from '../order/mutation.ts';
@@ -64,7 +64,7 @@ function inOrder(mutation: ofOrder.Mutation): Level {
 }
 
 function outbox(way: typeof outboxAsBuilt): Level {
-  const stage = outboxOver((parts) => {
+  const stage = createOutboxStage((parts) => {
     const { pass, add } = way.start(parts);
     return { sweep: ({ signal }) => pass(signal), given: { add } };
   });

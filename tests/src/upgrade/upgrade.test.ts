@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
 import { hashOf } from '#shared/core/hash.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
-import { freshStream } from '#shared/order/stream-state.ts';
+import { newStreamState } from '#shared/order/stream-state.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { firestoreLedger } from '#shared/schedules/firestore/index.ts';
@@ -155,7 +155,7 @@ test('upgraded streams keep their position, gap, lease, blocked state and held m
     (await streams.list('billing', { state, limit: 9 })).streams.map((one) =>
       'state' in one ? one.state : one,
     );
-  const base = { ...freshStream(3), commit: 'upgrade', recentHashes: ['h1', 'h2'] };
+  const base = { ...newStreamState(3), commit: 'upgrade', recentHashes: ['h1', 'h2'] };
   assert.deepEqual(await listed('waiting'), [
     { ...base, epoch: 'e', opening: 2, held: 45, gapAt: 2, waitingSince: PAST_MS },
   ]);
@@ -295,7 +295,7 @@ test('upgrade reports a restarted stream, and the suggested repair keeps the rel
   }));
   await streams.commit(
     streamRef('a'),
-    { version: undefined, state: freshStream(1) },
+    { version: undefined, state: newStreamState(1) },
     { patch: { commit: 'c', held: 2 }, create },
   );
   await store(firestore, oldStream(P, 'a', [5]));

@@ -1,7 +1,7 @@
 /** Keeps the republisher apart from a user's own App Engine services, and deletes its old versions. */
-import type { Target } from './deployer.ts';
+import type { DeployTarget } from './deployer.ts';
 import type { GoogleProject } from './google-project.ts';
-import { created, type Plan } from './plan.ts';
+import { plannedCreations, type Plan } from './plan.ts';
 import { regionOfLocation } from './regions.ts';
 
 type Version = Readonly<{ id: string; createTime?: string; envVariables?: Readonly<Record<string, string>> }>;
@@ -15,7 +15,7 @@ const isRepublisher = ({ envVariables: variables = {} }: Pick<Version, 'envVaria
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
 /** The stub is the placeholder that Terraform deploys as a new app's default service. */
-export const isOurs = (version: Pick<Version, 'envVariables'>): boolean =>
+export const isToolkitVersion = (version: Pick<Version, 'envVariables'>): boolean =>
   isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
 
 const servicePath = (google: GoogleProject, service: string): string =>
@@ -27,18 +27,18 @@ async function readVersions(
   service: string,
 ): Promise<Readonly<Record<'serving' | 'idle', readonly Version[]>>> {
   const path = servicePath(google, service);
-  const [found, versions = []] = await Promise.all([
+  const [serviceInfo, versions = []] = await Promise.all([
     google.get<Service>('appengine', path),
     google.list<Version>('appengine', `${path}/versions?view=FULL`, 'versions'),
   ]);
-  const hasTraffic = ({ id }: Version) => (found?.split?.allocations?.[id] ?? 0) > 0;
+  const hasTraffic = ({ id }: Version) => (serviceInfo?.split?.allocations?.[id] ?? 0) > 0;
   return { serving: versions.filter(hasTraffic), idle: versions.filter((each) => !hasTraffic(each)) };
 }
 
 /** Throws if the plan needs an app that the project does not have, or would take the traffic of a user's service. */
 export async function checkAppEngine(
   google: GoogleProject,
-  config: Target['config'],
+  config: DeployTarget['config'],
   plan: Plan,
 ): Promise<void> {
   const movesTraffic = (plan.resource_changes ?? []).some(
@@ -46,44 +46,50 @@ export async function checkAppEngine(
       type === 'google_app_engine_service_split_traffic' &&
       (actions.includes('create') || actions.includes('update')),
   );
-  if (!movesTraffic || created(plan, 'google_app_engine_application').length > 0) return;
+  if (!movesTraffic || plannedCreations(plan, 'google_app_engine_application').length > 0) return;
   const { project, region, republisher } = config;
-  const reject = (problem: string) => new Error(`${config.locate(['republisher'])}: ${problem}`);
+  const configError = (problem: string) => new Error(`${config.locate(['republisher'])}: ${problem}`);
   const useCloudRun = 'set `republisher: { image: … }` to use Cloud Run';
   const app = await google.get<{ locationId: string }>('appengine', `apps/${project}`);
   if (app === undefined) {
-    throw reject(
+    throw configError(
       `delayed messages need an App Engine app, but ${project} has none or appengine.googleapis.com is disabled. Set \`republisher: { createApp: true, service: republisher }\` (the app and its region are permanent), or ${useCloudRun}.`,
     );
   }
   const location = regionOfLocation(app.locationId);
   if (location !== region) {
-    throw reject(`the App Engine app is in ${location}. Set \`region: ${location}\`, or ${useCloudRun}.`);
-  }
-  const foreign = (await readVersions(google, republisher.service)).serving.find((each) => !isOurs(each));
-  if (foreign !== undefined) {
-    throw reject(
-      `the App Engine service "${republisher.service}" serves the version "${foreign.id}", which is not a republisher. Deploying would take its traffic. Set \`republisher.service\` to an unused name.`,
+    throw configError(
+      `the App Engine app is in ${location}. Set \`region: ${location}\`, or ${useCloudRun}.`,
     );
   }
-  const createsDefault = created(plan, 'google_app_engine_standard_app_version').some(
+  const foreignVersion = (await readVersions(google, republisher.service)).serving.find(
+    (each) => !isToolkitVersion(each),
+  );
+  if (foreignVersion !== undefined) {
+    throw configError(
+      `the App Engine service "${republisher.service}" serves the version "${foreignVersion.id}", which is not a republisher. Deploying would take its traffic. Set \`republisher.service\` to an unused name.`,
+    );
+  }
+  const createsDefault = plannedCreations(plan, 'google_app_engine_standard_app_version').some(
     ({ change }) => change.after?.['service'] === 'default',
   );
   if (!createsDefault && (await google.get('appengine', servicePath(google, 'default'))) === undefined) {
-    throw reject('the first App Engine service must be "default". Set `republisher: { service: default }`.');
+    throw configError(
+      'the first App Engine service must be "default". Set `republisher: { service: default }`.',
+    );
   }
 }
 
 /** Returns the number of deleted versions. */
 export async function deleteOldVersions(google: GoogleProject, service: string): Promise<number> {
-  const old = (await readVersions(google, service)).idle
+  const oldVersions = (await readVersions(google, service)).idle
     .filter(isRepublisher)
     .toSorted((a, b) => Date.parse(b.createTime ?? '') - Date.parse(a.createTime ?? ''))
     .slice(SPARE_VERSIONS);
-  for (const { id } of old) {
+  for (const { id } of oldVersions) {
     await google.change('DELETE', 'appengine', `${servicePath(google, service)}/versions/${id}`);
   }
-  return old.length;
+  return oldVersions.length;
 }
 
 /** App Engine cannot delete `default`, and a service that has one of the user's versions must be kept. */

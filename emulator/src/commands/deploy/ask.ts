@@ -1,14 +1,14 @@
 import { createInterface } from 'node:readline';
 
 /** Reads one line from standard input. Returns an empty string after Ctrl-C or at the end of the input. */
-export async function ask(question: string): Promise<string> {
+export async function promptLine(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: question });
   terminal.prompt();
-  const answer = await new Promise<string | undefined>((resolve) => {
+  const input = await new Promise<string | undefined>((resolve) => {
     terminal.once('line', resolve).once('close', () => resolve(undefined));
   });
   terminal.close();
   // The prompt's line already ends with a newline only if the user typed a reply in a terminal.
-  if (!process.stdin.isTTY || answer === undefined) process.stdout.write('\n');
-  return answer?.trim() ?? '';
+  if (!process.stdin.isTTY || input === undefined) process.stdout.write('\n');
+  return input?.trim() ?? '';
 }

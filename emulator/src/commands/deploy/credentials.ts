@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { GoogleAuth } from 'google-auth-library';
 
-const firstSet = (...names: readonly string[]): string | undefined =>
+const firstEnvValue = (...names: readonly string[]): string | undefined =>
   names.map((name) => process.env[name]).find((value) => value !== undefined && value !== '');
 
 const defaultGcloudFolder = (): string =>
@@ -13,29 +13,29 @@ const defaultGcloudFolder = (): string =>
     : join(homedir(), '.config/gcloud');
 
 export const hasGcloudCredentials = (): boolean =>
-  firstSet(
+  firstEnvValue(
     'CLOUDSDK_AUTH_ACCESS_TOKEN',
     'CLOUDSDK_AUTH_ACCESS_TOKEN_FILE',
     'CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE',
   ) !== undefined ||
   // gcloud creates this folder at the first login.
-  existsSync(join(firstSet('CLOUDSDK_CONFIG') ?? defaultGcloudFolder(), 'legacy_credentials'));
+  existsSync(join(firstEnvValue('CLOUDSDK_CONFIG') ?? defaultGcloudFolder(), 'legacy_credentials'));
 
 /** The file with the application default credentials, which Google's clients and the doctor use. */
 export function findDefaultCredentials(): string | undefined {
-  const login = join(defaultGcloudFolder(), 'application_default_credentials.json');
-  return firstSet('GOOGLE_APPLICATION_CREDENTIALS') ?? (existsSync(login) ? login : undefined);
+  const loginFile = join(defaultGcloudFolder(), 'application_default_credentials.json');
+  return firstEnvValue('GOOGLE_APPLICATION_CREDENTIALS') ?? (existsSync(loginFile) ? loginFile : undefined);
 }
 
-export const TERRAFORM_LOGIN =
+export const TERRAFORM_LOGIN_HINT =
   'Run `gcloud auth application-default login`, or set GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_OAUTH_ACCESS_TOKEN.';
 
 /** Returns a function that gets a fresh access token, or undefined if Terraform has no credentials. */
 export function findTerraformCredentials(): (() => Promise<string>) | undefined {
-  const token = firstSet('GOOGLE_OAUTH_ACCESS_TOKEN');
+  const token = firstEnvValue('GOOGLE_OAUTH_ACCESS_TOKEN');
   if (token !== undefined) return async () => token;
   const key =
-    firstSet('GOOGLE_CREDENTIALS', 'GOOGLE_CLOUD_KEYFILE_JSON', 'GCLOUD_KEYFILE_JSON') ??
+    firstEnvValue('GOOGLE_CREDENTIALS', 'GOOGLE_CLOUD_KEYFILE_JSON', 'GCLOUD_KEYFILE_JSON') ??
     findDefaultCredentials();
   if (key === undefined) return undefined;
   let auth: GoogleAuth | undefined;
@@ -49,7 +49,7 @@ export function findTerraformCredentials(): (() => Promise<string>) | undefined 
       return (await auth.getAccessToken()) ?? '';
     } catch (cause) {
       const problem = (cause as Error).message;
-      throw new Error(`Cannot use your Google credentials: ${problem}\n${TERRAFORM_LOGIN}`, { cause });
+      throw new Error(`Cannot use your Google credentials: ${problem}\n${TERRAFORM_LOGIN_HINT}`, { cause });
     }
   };
 }

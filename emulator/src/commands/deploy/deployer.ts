@@ -2,7 +2,7 @@
 import type { Config } from '../../config-file/index.ts';
 import type { Loss } from './losses.ts';
 
-export type Target = Readonly<{
+export type DeployTarget = Readonly<{
   config: Config & Readonly<{ project: string; region: string }>;
   /** A folder for working files. Git ignores it, and users may delete it. */
   folder: string;
@@ -12,7 +12,7 @@ export type Target = Readonly<{
   writePackages: () => Promise<Readonly<{ folder: string; modules: string; script: string }>>;
 }>;
 
-export type Deployed = Readonly<{
+export type DeployResult = Readonly<{
   /** The variables for the user's own code. */
   environment: Readonly<Record<string, string>>;
   serviceAccount?: string;
@@ -29,7 +29,7 @@ export type Proposal = Readonly<{
   /** Warnings and the expected time, for the user to read before confirming. */
   notes?: readonly string[];
   /** Call this only if the user has accepted every loss. */
-  apply(): Promise<Deployed>;
+  apply(): Promise<DeployResult>;
 }>;
 
 /** The effect of `--destroy`. It names only resources that exist. */
@@ -58,7 +58,7 @@ export type Deployer = Readonly<{
   /** Throws if the tool cannot deploy this config. */
   check?(config: Config): void;
   /** Changes nothing outside `target.folder`. */
-  propose(target: Target): Promise<Proposal>;
+  propose(target: DeployTarget): Promise<Proposal>;
   /** Changes nothing outside `target.folder`. Returns undefined if nothing is deployed. */
-  proposeRemoval(target: Target): Promise<Removal | undefined>;
+  proposeRemoval(target: DeployTarget): Promise<Removal | undefined>;
 }>;

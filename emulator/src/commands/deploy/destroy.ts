@@ -1,10 +1,10 @@
 /** `deploy --destroy`: lists what is lost and what stays, asks for the project ID, and removes the deployment. */
-import { ask } from './ask.ts';
-import type { Deployer, Removal, Target } from './deployer.ts';
+import { promptLine } from './ask.ts';
+import type { Deployer, Removal, DeployTarget } from './deployer.ts';
 import { print } from './tool.ts';
 
 /** The descriptions for `Removal.kept` that Terraform and gcloud deployments share. */
-export const KEPT = {
+export const RETAINED_DESCRIPTIONS = {
   apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
   app: 'the App Engine app, which cannot be deleted, with its default service, account, buckets and database',
   defaultAccountGrants: 'the roles of the App Engine default account, because your own builds may need them',
@@ -13,14 +13,14 @@ export const KEPT = {
   topic: (name: string): string => `the topic ${name}, which the file marks as existing`,
 } as const;
 
-export async function destroy(deployer: Deployer, target: Target, dryRun: boolean): Promise<number> {
+export async function destroy(deployer: Deployer, target: DeployTarget, dryRun: boolean): Promise<number> {
   const { project } = target.config;
   const removal = await deployer.proposeRemoval(target);
   if (removal === undefined) {
     print(`\nNothing was found to remove in ${project}.`);
     return 0;
   }
-  const kept = [
+  const retained = [
     ...removal.queues.map(
       (name) => `the emptied queue ${name}, because Cloud Tasks blocks a deleted name for days`,
     ),
@@ -29,14 +29,16 @@ export async function destroy(deployer: Deployer, target: Target, dryRun: boolea
   print(`\nPlan to remove the deployment from ${project}:`);
   printList('Lost for good:', describeLosses(removal));
   printList('Also deleted:', removal.others);
-  printList('Kept:', kept);
+  printList('Kept:', retained);
   if (dryRun) {
     print('\nDry run: nothing was changed.');
     return 0;
   }
-  const answer = await ask(`\nThis cannot be undone. To continue, type the project ID (${project}): `);
-  if (answer !== project) {
-    print(`${explainCancellation(answer)} Nothing was changed.`);
+  const typedProjectId = await promptLine(
+    `\nThis cannot be undone. To continue, type the project ID (${project}): `,
+  );
+  if (typedProjectId !== project) {
+    print(`${explainCancellation(typedProjectId)} Nothing was changed.`);
     return 1;
   }
   await removal.apply();
@@ -47,8 +49,8 @@ export async function destroy(deployer: Deployer, target: Target, dryRun: boolea
   return 0;
 }
 
-function explainCancellation(answer: string): string {
-  if (answer !== '') return 'That is not the project ID.';
+function explainCancellation(typedProjectId: string): string {
+  if (typedProjectId !== '') return 'That is not the project ID.';
   return process.stdin.isTTY
     ? 'Cancelled.'
     : '--destroy needs the project ID on standard input, even with --yes.';

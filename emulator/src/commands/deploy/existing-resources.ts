@@ -1,31 +1,31 @@
 /** Compares a plan with the project, to find the mistakes that Terraform would only report halfway through an apply. */
 import { warnAboutAccounts } from './account-quota.ts';
 import type { Api, GoogleProject } from './google-project.ts';
-import { created, nameOf, type Plan, type ResourceChange } from './plan.ts';
+import { plannedCreations, nameOf, type Plan, type ResourceChange } from './plan.ts';
 
 /** A resource that Terraform takes into its state instead of creating it. */
 export type Import = Readonly<{ address: string; id: string }>;
 
-type Found = Readonly<{ retryConfig?: Readonly<{ maxAttempts?: number }>; deleted?: boolean }>;
+type ExistingResource = Readonly<{ retryConfig?: Readonly<{ maxAttempts?: number }>; deleted?: boolean }>;
 
-type Kind = Readonly<{
+type ResourceKind = Readonly<{
   api: Api;
   path: (resource: ResourceChange) => string;
   /** Whether `--destroy` left this resource behind. */
-  isLeftover?: (found: Found, resource: ResourceChange) => boolean;
+  isLeftover?: (existingResource: ExistingResource, resource: ResourceChange) => boolean;
 }>;
 
-const planned = ({ change }: ResourceChange, key: string): string => String(change.after?.[key]);
+const plannedAttribute = ({ change }: ResourceChange, key: string): string => String(change.after?.[key]);
 const inCollection = (collection: string) => (resource: ResourceChange) =>
   `${collection}/${encodeURIComponent(nameOf(resource))}`;
 
-const KINDS: Readonly<Record<string, Kind>> = {
+const RESOURCE_KINDS: Readonly<Record<string, ResourceKind>> = {
   google_pubsub_subscription: { api: 'pubsub', path: inCollection('subscriptions') },
   google_pubsub_topic: { api: 'pubsub', path: inCollection('topics') },
   google_firestore_database: { api: 'firestore', path: inCollection('databases') },
   google_cloud_tasks_queue: {
     api: 'cloudtasks',
-    path: (queue) => `locations/${planned(queue, 'location')}/queues/${nameOf(queue)}`,
+    path: (queue) => `locations/${plannedAttribute(queue, 'location')}/queues/${nameOf(queue)}`,
     // Queues have no labels, so this toolkit's queues are recognized by their attempt limit, which differs from
     // Google's default of 100.
     isLeftover: ({ retryConfig }, { change }) =>
@@ -34,7 +34,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
   google_project_iam_custom_role: {
     api: 'iam',
-    path: (role) => `roles/${planned(role, 'role_id')}`,
+    path: (role) => `roles/${plannedAttribute(role, 'role_id')}`,
     isLeftover: () => true,
   },
 };
@@ -48,17 +48,17 @@ export async function findLeftovers(
   plan: Plan,
   state: string,
 ): Promise<readonly Import[]> {
-  const lookUps = Object.entries(KINDS).flatMap(([type, { api, path, isLeftover }]) =>
-    created(plan, type).map(async (resource) => {
+  const lookUps = Object.entries(RESOURCE_KINDS).flatMap(([type, { api, path, isLeftover }]) =>
+    plannedCreations(plan, type).map(async (resource) => {
       const id = `projects/${google.id}/${path(resource)}`;
-      const found = await google.get<Found>(api, id);
+      const existingResource = await google.get<ExistingResource>(api, id);
       // The provider restores a deleted role itself.
-      if (found === undefined || found.deleted === true) return [];
+      if (existingResource === undefined || existingResource.deleted === true) return [];
       return {
         address: resource.address,
         id,
         path: path(resource),
-        isLeftover: isLeftover?.(found, resource),
+        isLeftover: isLeftover?.(existingResource, resource),
       };
     }),
   );
@@ -77,7 +77,7 @@ export async function findLeftovers(
 }
 
 export async function checkAccountQuota(google: GoogleProject, plan: Plan): Promise<readonly string[]> {
-  const added = created(plan, 'google_service_account').length;
+  const added = plannedCreations(plan, 'google_service_account').length;
   const path = `projects/${google.id}/serviceAccounts?pageSize=100`;
   const existing = added === 0 ? [] : await google.list('iam', path, 'accounts');
   return warnAboutAccounts(google.id, existing?.length ?? 0, added);

@@ -7,7 +7,7 @@ import {
 } from '../../config-file/index.ts';
 
 /** The script sets these variables to fixed values. */
-const FIXED: Readonly<Record<string, string>> = {
+const FIXED_VARIABLES: Readonly<Record<string, string>> = {
   HANDLER_TIMEOUT: '60s',
   DEDUP_LEASE: '30s',
   DEDUP_RETENTION: '691200s',
@@ -16,15 +16,15 @@ const FIXED: Readonly<Record<string, string>> = {
   MAX_BYTES_IN_FLIGHT: '73819750',
 };
 
-const UNPASSABLE = /[;\p{Cc}]/u;
+const UNSUPPORTED_CHARACTERS = /[;\p{Cc}]/u;
 
 /** Throws if the script cannot deploy the file. The error has one `FILE:LINE: problem` line for each cause. */
 export function checkGcloudSupport(config: Config): void {
   const { functions } = deriveTopology(config);
   const problems: string[] = [];
-  const reject = (keys: readonly string[], what: string, alternative = 'remove it') =>
+  const reject = (keys: readonly string[], action: string, alternative = 'remove it') =>
     problems.push(
-      `${config.locate(keys)}: --with gcloud cannot ${what}. Deploy with Terraform (the default), or ${alternative}.`,
+      `${config.locate(keys)}: --with gcloud cannot ${action}. Deploy with Terraform (the default), or ${alternative}.`,
     );
   for (const name of Object.keys(config.subscribers)) {
     reject(['subscribers', name], `create the subscriber "${name}"`);
@@ -37,20 +37,21 @@ export function checkGcloudSupport(config: Config): void {
     const alternative = 'run `gcloud app create` and replace `createApp` with `service: default`';
     reject(['republisher', 'createApp'], 'create the App Engine app', alternative);
   }
-  const used = new Set(functions.flatMap(({ from, targets }) => [from, ...targets]));
+  const usedTopics = new Set(functions.flatMap(({ from, targets }) => [from, ...targets]));
   for (const [name, { existing }] of Object.entries(config.topics)) {
-    if (existing || used.has(name)) continue;
+    if (existing || usedTopics.has(name)) continue;
     const alternative = 'create it yourself and set `existing: true`';
     reject(['topics', name], `create the topic "${name}", which no function uses`, alternative);
   }
   for (const each of functions) {
-    for (const [variable, value] of ownVariables(config, each)) {
+    for (const [variable, value] of configuredVariables(config, each)) {
       const keys = ['functions', each.name, 'env', variable];
-      if ((FIXED[variable] ?? value) !== value) reject(keys, `change ${variable}`);
-      else if (UNPASSABLE.test(value)) reject(keys, `pass a semicolon or a control character in ${variable}`);
+      if ((FIXED_VARIABLES[variable] ?? value) !== value) reject(keys, `change ${variable}`);
+      else if (UNSUPPORTED_CHARACTERS.test(value))
+        reject(keys, `pass a semicolon or a control character in ${variable}`);
     }
     for (const { keys, value } of policySettings(config.functions[each.name] ?? {})) {
-      if (UNPASSABLE.test(value))
+      if (UNSUPPORTED_CHARACTERS.test(value))
         reject(
           ['functions', each.name, ...keys],
           `pass a semicolon or a control character in ${keys.join('.')}`,
@@ -61,7 +62,7 @@ export function checkGcloudSupport(config: Config): void {
 }
 
 /** The variables that the file sets, with the values that are deployed. */
-const ownVariables = (
+const configuredVariables = (
   config: Config,
   { name, variables }: DerivedFunction,
 ): readonly (readonly [string, string])[] =>
@@ -96,8 +97,8 @@ export function gcloudArguments(config: Config, packages: string): string[] {
       `--function=${each.name}:${each.kind}:${each.from}:${each.targets.join(',')}`,
       ...(each.outboxTopics === undefined ? [] : [`--outbox=${each.name}:${each.outboxTopics.join(',')}`]),
       ...instanceLimit(config, each.name),
-      ...ownVariables(config, each)
-        .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED))
+      ...configuredVariables(config, each)
+        .filter(([variable]) => variable !== 'OUTBOX' && !(variable in FIXED_VARIABLES))
         .map(([variable, value]) => `--env=${each.name}:${variable}=${value}`),
       ...policySettings(config.functions[each.name] ?? {}).map(
         ({ variable, value }) => `--env=${each.name}:${variable}=${value}`,

@@ -1,7 +1,7 @@
 /** Finds a deployment of deploy/gcloud.sh in a project, and reconstructs its layout. */
 import { basename } from 'node:path';
 import type { Topology } from '../../config-file/index.ts';
-import type { Target } from './deployer.ts';
+import type { DeployTarget } from './deployer.ts';
 import type { GcloudProject } from './gcloud-project.ts';
 import type { Layout } from './losses.ts';
 
@@ -25,7 +25,7 @@ export type Inventory = Readonly<{
   topics: ReadonlyMap<string, Resource>;
 }>;
 
-export const EMPTY: Inventory = {
+export const EMPTY_INVENTORY: Inventory = {
   functions: [],
   otherFunctions: [],
   subscriptions: new Map(),
@@ -41,11 +41,11 @@ export async function readInventory(project: GcloudProject): Promise<Inventory> 
     project.list<Subscription>('pubsub', 'pubsub', 'subscriptions', 'list'),
     project.list<Resource>('pubsub', 'pubsub', 'topics', 'list'),
   ]);
-  const isOurs = (each: CloudFunction) =>
+  const isToolkitFunction = (each: CloudFunction) =>
     variablesOf(each)['SOURCE_SUBSCRIPTION'] === `${basename(each.name)}-push`;
   return {
-    functions: functions.filter(isOurs),
-    otherFunctions: functions.filter((each) => !isOurs(each)),
+    functions: functions.filter(isToolkitFunction),
+    otherFunctions: functions.filter((each) => !isToolkitFunction(each)),
     subscriptions: new Map(
       subscriptions.map((each) => [basename(each.name), { ...each, topic: basename(each.topic) }]),
     ),
@@ -56,23 +56,23 @@ export async function readInventory(project: GcloudProject): Promise<Inventory> 
 /** Whether a function has its subscription. Until then, the deployment has received no message and stored no record. */
 export const hasSubscriptions = (
   { functions, subscriptions }: Inventory,
-  config: Target['config'],
+  config: DeployTarget['config'],
 ): boolean =>
   [...Object.keys(config.functions), ...functions.map(({ name }) => basename(name))].some((name) =>
     subscriptions.has(`${name}-push`),
   );
 
 export function rejectTerraform(
-  noun: string,
+  resourceType: string,
   resources: readonly (Resource | undefined)[],
   remedy = 'Deploy without --with gcloud.',
 ): void {
   const managed = resources.find((each) => each?.labels?.['goog-terraform-provisioned'] === 'true');
   if (managed !== undefined)
-    throw new Error(`Terraform manages the ${noun} "${basename(managed.name)}". ${remedy}`);
+    throw new Error(`Terraform manages the ${resourceType} "${basename(managed.name)}". ${remedy}`);
 }
 
-export function layoutOf(config: Target['config'], { functions, republisher }: Topology): Layout {
+export function layoutOf(config: DeployTarget['config'], { functions, republisher }: Topology): Layout {
   return {
     project: config.project,
     region: config.region,
@@ -82,28 +82,28 @@ export function layoutOf(config: Target['config'], { functions, republisher }: T
     functions: Object.fromEntries(
       functions.map(({ name, kind, from, targets, variables }) => [
         name,
-        { kind, from, to: targets[0] ?? null, ...returnsOf(variables) },
+        { kind, from, to: targets[0] ?? null, ...returnSettingsOf(variables) },
       ]),
     ),
     subscribers: {},
   };
 }
 
-const returnsOf = (variables: Readonly<Record<string, string>>) => ({
+const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
   returns: 'RETURN_TOPIC' in variables,
   debounces: 'DEBOUNCE_KEY' in variables,
 });
 
-/** Each shared setting takes its value from `wanted`, unless a deployed function has a different value. */
+/** Each shared setting takes its value from `desired`, unless a deployed function has a different value. */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
-  wanted: Layout,
+  desired: Layout,
 ): Layout {
-  const differing = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
-    functions.map(read).find((found) => found !== undefined && found !== value);
+  const findDifferingValue = (read: (each: CloudFunction) => string | undefined, value: string | null) =>
+    functions.map(read).find((deployedValue) => deployedValue !== undefined && deployedValue !== value);
   const entries = new Map<string, Layout['functions'][string]>();
   // A subscription outlives its function after `gcloud.sh --destroy`, and still holds messages.
-  for (const [name, each] of Object.entries(wanted.functions)) {
+  for (const [name, each] of Object.entries(desired.functions)) {
     const from = subscriptions.get(`${name}-push`)?.topic;
     if (from !== undefined) entries.set(name, { ...each, from });
   }
@@ -112,18 +112,20 @@ export function deployedLayout(
     const { DEDUP_STORE: store = 'firestore', TARGET_TOPIC: to = null } = variablesOf(each);
     entries.set(name, {
       kind: `${each.buildConfig?.entryPoint}${store === 'firestore' ? '' : ` on ${store}`}`,
-      from: subscriptions.get(`${name}-push`)?.topic ?? wanted.functions[name]?.from ?? '',
+      from: subscriptions.get(`${name}-push`)?.topic ?? desired.functions[name]?.from ?? '',
       to,
-      ...returnsOf(variablesOf(each)),
+      ...returnSettingsOf(variablesOf(each)),
     });
   }
   return {
-    ...wanted,
-    region: differing(regionOf, wanted.region) ?? wanted.region,
+    ...desired,
+    region: findDifferingValue(regionOf, desired.region) ?? desired.region,
     database:
-      differing((each) => variablesOf(each)['FIRESTORE_DATABASE'], wanted.database) ?? wanted.database,
-    prefix: differing((each) => variablesOf(each)['COLLECTION_PREFIX'], wanted.prefix) ?? wanted.prefix,
-    republisher: differing(republisherOf, wanted.republisher) ?? wanted.republisher,
+      findDifferingValue((each) => variablesOf(each)['FIRESTORE_DATABASE'], desired.database) ??
+      desired.database,
+    prefix:
+      findDifferingValue((each) => variablesOf(each)['COLLECTION_PREFIX'], desired.prefix) ?? desired.prefix,
+    republisher: findDifferingValue(republisherOf, desired.republisher) ?? desired.republisher,
     functions: Object.fromEntries(entries),
   };
 }
@@ -136,8 +138,8 @@ function republisherOf(each: CloudFunction): string | undefined {
   const { DELAY_QUEUES: queues, REPUBLISHER_SERVICE: service } = variablesOf(each);
   if (queues === undefined) return undefined;
   const ids = queues.split(',').map((queue) => basename(queue));
-  const place = service === undefined ? 'Cloud Run' : `App Engine service ${service}`;
-  return ids.join() === 'delay' ? place : `${place}, queues ${ids.join(', ')}`;
+  const platform = service === undefined ? 'Cloud Run' : `App Engine service ${service}`;
+  return ids.join() === 'delay' ? platform : `${platform}, queues ${ids.join(', ')}`;
 }
 
 /** Keyed by the part of the email address before the @. */

@@ -5,7 +5,7 @@ import type { Accounts } from './gcloud-inventory.ts';
 export const BUILD_ACCOUNT = 'guarantees-build';
 
 /** The names that the deployment's resources have, whether or not they exist. */
-export type Names = Readonly<{
+export type ResourceNames = Readonly<{
   /** Includes retired functions and Desk's worker. */
   functions: readonly string[];
   /** The accounts that run a function come last, because they are the only trace of a retired function. */
@@ -21,7 +21,7 @@ export type Names = Readonly<{
  * Also finds components that were removed from the config file, because their service accounts remain and their display
  * names identify them.
  */
-export function namesOf(config: Config, accounts: Accounts): Names {
+export function namesOf(config: Config, accounts: Accounts): ResourceNames {
   const retired = [...accounts].flatMap(([id, { title }]) => {
     const name = id.replace(/-run$/, '');
     return title === `Runs the function ${name}` ? [name] : [];

@@ -1,9 +1,9 @@
 /** Reads and changes a Google project through gcloud. */
-import { isOurs } from './app-engine.ts';
+import { isToolkitVersion } from './app-engine.ts';
 import { runTool } from './tool.ts';
 
 /** gcloud exits with 1 for every error, so only the text shows that a resource, or a region of an API, is missing. */
-const ABSENT = /not[ _]found|not a valid location|does not contain an App Engine application/i;
+const NOT_FOUND_PATTERN = /not[ _]found|not a valid location|does not contain an App Engine application/i;
 
 export type AppVersion = Readonly<{ id: string; isOurs: boolean }>;
 
@@ -25,7 +25,7 @@ export class GcloudProject {
   /** Like `run`, but returns an empty string if the resource does not exist. */
   async runIfPresent(...args: readonly string[]): Promise<string> {
     return this.run(...args).catch((error: unknown) => {
-      if (error instanceof Error && ABSENT.test(error.message)) return '';
+      if (error instanceof Error && NOT_FOUND_PATTERN.test(error.message)) return '';
       throw error;
     });
   }
@@ -48,9 +48,9 @@ export class GcloudProject {
     return (await this.rows(api, 'name.basename()', ...command)).flat();
   }
 
-  async appVersions(service: string, which: 'all' | 'serving'): Promise<readonly AppVersion[]> {
+  async appVersions(service: string, selection: 'all' | 'serving'): Promise<readonly AppVersion[]> {
     const flag = `--service=${service}`;
-    const filter = which === 'serving' ? ['--filter=traffic_split>0'] : [];
+    const filter = selection === 'serving' ? ['--filter=traffic_split>0'] : [];
     const versions: AppVersion[] = [];
     for (const id of (
       await this.rows('appengine', 'id', 'app', 'versions', 'list', flag, ...filter)
@@ -65,7 +65,7 @@ export class GcloudProject {
         '--format=value(envVariables)',
       );
       const names = variables.split(';').map((entry) => [entry.trim().split('=')[0] ?? '', ''] as const);
-      versions.push({ id, isOurs: isOurs({ envVariables: Object.fromEntries(names) }) });
+      versions.push({ id, isOurs: isToolkitVersion({ envVariables: Object.fromEntries(names) }) });
     }
     return versions;
   }

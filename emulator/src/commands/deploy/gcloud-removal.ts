@@ -5,8 +5,8 @@
  */
 import { basename } from 'node:path';
 import { deriveTopology } from '../../config-file/index.ts';
-import type { Removal, Target } from './deployer.ts';
-import { KEPT } from './destroy.ts';
+import type { Removal, DeployTarget } from './deployer.ts';
+import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';
 import {
   deployedLayout,
@@ -18,38 +18,38 @@ import {
   rejectTerraform,
   variablesOf,
 } from './gcloud-inventory.ts';
-import { BUILD_ACCOUNT, type Names, namesOf, topicsOf } from './gcloud-names.ts';
-import { checkPlace, forgetPlace, hasPlace } from './gcloud-place.ts';
+import { BUILD_ACCOUNT, type ResourceNames, namesOf, topicsOf } from './gcloud-names.ts';
+import { checkLocationUnchanged, deleteLocationRecord, hasLocationRecord } from './gcloud-place.ts';
 import { GcloudProject } from './gcloud-project.ts';
 import { compareLayouts } from './losses.ts';
 import { print, runTool } from './tool.ts';
 
-type Config = Target['config'];
+type Config = DeployTarget['config'];
 
 /** The name of the dashboard and the default database, and the prefix of the alerts. */
 const PRODUCT = 'pubsub-guarantees';
 const TASKS_ROLE = 'republisher_tasks';
 
 /** A resource without data, and the gcloud command that deletes it. */
-type Part = Readonly<{ title: string; command: readonly string[] }>;
+type DeletableResource = Readonly<{ title: string; command: readonly string[] }>;
 
-export async function proposeRemoval({ config, writePackages }: Target): Promise<Removal | undefined> {
-  await checkPlace(config);
+export async function proposeRemoval({ config, writePackages }: DeployTarget): Promise<Removal | undefined> {
+  await checkLocationUnchanged(config);
   const project = new GcloudProject(config.project);
   const [inventory, accounts] = await Promise.all([readInventory(project), listAccounts(project)]);
   const names = namesOf(config, accounts);
   const functions = findFunctions(config, inventory, names);
   const subscriptions = names.subscriptions.filter((name) => inventory.subscriptions.has(name));
-  const ownTopics = names.topics.filter((name) => inventory.topics.has(name));
+  const derivedTopics = names.topics.filter((name) => inventory.topics.has(name));
   // The file's topics, the database and the build account do not prove a gcloud deployment, because Terraform may have
   // created them.
   const hasAccounts = names.accounts.some(
-    (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasPlace(config)),
+    (id) => accounts.has(id) && (id !== BUILD_ACCOUNT || hasLocationRecord(config)),
   );
-  if (functions.length + subscriptions.length + ownTopics.length === 0 && !hasAccounts) return undefined;
+  if (functions.length + subscriptions.length + derivedTopics.length === 0 && !hasAccounts) return undefined;
 
   const { used, existing } = topicsOf(config);
-  const topics = [...used.filter((name) => inventory.topics.has(name)), ...ownTopics];
+  const topics = [...used.filter((name) => inventory.topics.has(name)), ...derivedTopics];
   rejectTerraform(
     'subscription',
     subscriptions.map((name) => inventory.subscriptions.get(name)),
@@ -60,7 +60,7 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
     'Mark it with `existing: true` to keep it.',
   );
   const [parts, queues, database, app] = await Promise.all([
-    findParts(project, config, names),
+    findDeletableResources(project, config, names),
     findQueues(project, config, names),
     findDatabase(project, config),
     names.hasRepublisher ? findApp(project, config) : { parts: [], kept: [] },
@@ -94,10 +94,10 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
     for (const name of subscriptions) await project.run('pubsub', 'subscriptions', 'delete', name);
     for (const name of topics) await project.run('pubsub', 'topics', 'delete', name);
     await removeProjectGrants(project, names);
-    for (const { command } of [...app.parts, ...(await findParts(project, config, names))]) {
+    for (const { command } of [...app.parts, ...(await findDeletableResources(project, config, names))]) {
       await project.runIfPresent(...command);
     }
-    forgetPlace(config);
+    deleteLocationRecord(config);
   };
   return {
     subscriptions,
@@ -116,12 +116,12 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
     kept: [
       ...queues.kept,
       ...database.kept,
-      ...existing.filter((name) => inventory.topics.has(name)).map(KEPT.topic),
+      ...existing.filter((name) => inventory.topics.has(name)).map(RETAINED_DESCRIPTIONS.topic),
       ...(names.functions.some((name) => name !== 'desk-worker' && !Object.hasOwn(config.functions, name))
         ? ['any topic that only a retired function used, because the file no longer names it']
         : []),
       ...app.kept,
-      KEPT.apis,
+      RETAINED_DESCRIPTIONS.apis,
     ],
     apply: async () =>
       apply().catch((cause: unknown) => {
@@ -134,20 +134,23 @@ export async function proposeRemoval({ config, writePackages }: Target): Promise
 }
 
 /** Throws if the file does not describe the deployed functions, because it would then name the wrong resources. */
-function findFunctions(config: Config, inventory: Inventory, names: Names): readonly string[] {
-  const namesakes = inventory.otherFunctions.filter(
+function findFunctions(config: Config, inventory: Inventory, names: ResourceNames): readonly string[] {
+  const sameNameFunctions = inventory.otherFunctions.filter(
     (each) => regionOf(each) === config.region && names.functions.includes(basename(each.name)),
   );
-  const functions = [...inventory.functions, ...namesakes];
+  const functions = [...inventory.functions, ...sameNameFunctions];
   rejectTerraform('function', functions);
-  const foreign = namesakes.find((each) => !('DESK_DESCRIPTION' in variablesOf(each)));
-  if (foreign !== undefined) {
+  const foreignFunction = sameNameFunctions.find((each) => !('DESK_DESCRIPTION' in variablesOf(each)));
+  if (foreignFunction !== undefined) {
     throw new Error(
-      `The function "${basename(foreign.name)}" in ${config.project} runs another program, so nothing was removed. Check the project and the function names in the file.`,
+      `The function "${basename(foreignFunction.name)}" in ${config.project} runs another program, so nothing was removed. Check the project and the function names in the file.`,
     );
   }
-  const wanted = layoutOf(config, deriveTopology(config));
-  const changes = compareLayouts(deployedLayout({ ...inventory, subscriptions: new Map() }, wanted), wanted);
+  const desiredLayout = layoutOf(config, deriveTopology(config));
+  const changes = compareLayouts(
+    deployedLayout({ ...inventory, subscriptions: new Map() }, desiredLayout),
+    desiredLayout,
+  );
   if (changes.length > 0) {
     throw new Error(
       [
@@ -159,12 +162,16 @@ function findFunctions(config: Config, inventory: Inventory, names: Names): read
   return functions.map(({ name }) => basename(name));
 }
 
-async function findParts(project: GcloudProject, config: Config, names: Names): Promise<readonly Part[]> {
+async function findDeletableResources(
+  project: GcloudProject,
+  config: Config,
+  names: ResourceNames,
+): Promise<readonly DeletableResource[]> {
   const location = `--location=${config.region}`;
   const findMonitoring = async (
-    noun: string,
+    resourceType: string,
     group: readonly string[],
-    isOurs: (title: string) => boolean,
+    isToolkitTitle: (title: string) => boolean,
   ) => {
     const rows = await project
       .rows('monitoring', 'name,displayName', ...group, 'list')
@@ -174,7 +181,9 @@ async function findParts(project: GcloudProject, config: Config, names: Names): 
         throw error;
       });
     return rows.flatMap(([name = '', title = '']) =>
-      isOurs(title) ? [{ title: `${noun} "${title}"`, command: [...group, 'delete', name] }] : [],
+      isToolkitTitle(title)
+        ? [{ title: `${resourceType} "${title}"`, command: [...group, 'delete', name] }]
+        : [],
     );
   };
   const [jobs, alerts, dashboards, accounts] = await Promise.all([
@@ -202,10 +211,16 @@ async function findParts(project: GcloudProject, config: Config, names: Names): 
   ];
 }
 
-async function findQueues(project: GcloudProject, config: Config, { hasRepublisher }: Names) {
-  const found = await project.ids('cloudtasks', 'tasks', 'queues', 'list', `--location=${config.region}`);
+async function findQueues(project: GcloudProject, config: Config, { hasRepublisher }: ResourceNames) {
+  const existingIds = await project.ids(
+    'cloudtasks',
+    'tasks',
+    'queues',
+    'list',
+    `--location=${config.region}`,
+  );
   const isUsed = { delay: hasRepublisher, wake: deriveTopology(config).queues.wake !== undefined };
-  const queues = (['delay', 'wake'] as const).filter((name) => found.includes(name));
+  const queues = (['delay', 'wake'] as const).filter((name) => existingIds.includes(name));
   return {
     emptied: queues.filter((name) => isUsed[name]),
     kept: queues
@@ -216,11 +231,11 @@ async function findQueues(project: GcloudProject, config: Config, { hasRepublish
 
 /** Nothing proves that the script created a database, so only a database with the default name is deleted. */
 async function findDatabase(project: GcloudProject, { database: { name, existing } }: Config) {
-  const found = await project.ids('firestore', 'firestore', 'databases', 'list');
-  if (!found.includes(name)) return { deleted: undefined, kept: [] };
+  const existingIds = await project.ids('firestore', 'firestore', 'databases', 'list');
+  if (!existingIds.includes(name)) return { deleted: undefined, kept: [] };
   return name === PRODUCT && !existing
     ? { deleted: name, kept: [] }
-    : { deleted: undefined, kept: [KEPT.database(name)] };
+    : { deleted: undefined, kept: [RETAINED_DESCRIPTIONS.database(name)] };
 }
 
 async function findApp(project: GcloudProject, { republisher: { service } }: Config) {
@@ -229,7 +244,7 @@ async function findApp(project: GcloudProject, { republisher: { service } }: Con
     project.ids('iam', 'iam', 'roles', 'list'),
   ]);
   const isShared = versions.some(({ isOurs }) => !isOurs);
-  const part: Part = {
+  const part: DeletableResource = {
     title: `App Engine service ${service}`,
     command: ['app', 'services', 'delete', service],
   };
@@ -237,13 +252,19 @@ async function findApp(project: GcloudProject, { republisher: { service } }: Con
     parts: versions.length === 0 || isShared ? [] : [part],
     kept: [
       ...(isShared ? [`the App Engine service ${service}, because it has versions of another program`] : []),
-      ...(roles.includes(TASKS_ROLE) ? [KEPT.role(TASKS_ROLE), KEPT.app, KEPT.defaultAccountGrants] : []),
+      ...(roles.includes(TASKS_ROLE)
+        ? [
+            RETAINED_DESCRIPTIONS.role(TASKS_ROLE),
+            RETAINED_DESCRIPTIONS.app,
+            RETAINED_DESCRIPTIONS.defaultAccountGrants,
+          ]
+        : []),
     ],
   };
 }
 
 /** Removes all remaining grants, because the script removes only those that the current config file needs. */
-async function removeProjectGrants(project: GcloudProject, names: Names): Promise<void> {
+async function removeProjectGrants(project: GcloudProject, names: ResourceNames): Promise<void> {
   // A domain-scoped project, example.com:shop, is written shop.example.com in addresses.
   const domain = `${project.id.split(':').toReversed().join('.')}.iam.gserviceaccount.com`;
   const emails = new Set(names.accounts.map((id) => `${id}@${domain}`));

@@ -4,12 +4,12 @@ import { basename, join } from 'node:path';
 import { deriveTopology } from '../../config-file/index.ts';
 import { warnAboutAccounts } from './account-quota.ts';
 import { hasGcloudCredentials } from './credentials.ts';
-import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
+import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';
 import { checkGcloudSupport, gcloudArguments } from './gcloud-arguments.ts';
 import {
   type CloudFunction,
   deployedLayout,
-  EMPTY,
+  EMPTY_INVENTORY,
   hasSubscriptions,
   type Inventory,
   layoutOf,
@@ -18,7 +18,7 @@ import {
   regionOf,
   rejectTerraform,
 } from './gcloud-inventory.ts';
-import { checkPlace, recordPlace } from './gcloud-place.ts';
+import { checkLocationUnchanged, recordLocation } from './gcloud-place.ts';
 import { GcloudProject } from './gcloud-project.ts';
 import { proposeRemoval } from './gcloud-removal.ts';
 import { compareLayouts } from './losses.ts';
@@ -26,7 +26,7 @@ import { checkRegion, type ListLocations } from './regions.ts';
 import { print, runTool } from './tool.ts';
 
 /** `deploy` prints the warnings about the config file itself, so the script must not repeat them. */
-const CHECKED = { GUARANTEES_CONFIG_CHECKED: 'yes' };
+const CONFIG_CHECKED_ENV = { GUARANTEES_CONFIG_CHECKED: 'yes' };
 
 export const GCLOUD: Deployer = {
   hasCredentials: hasGcloudCredentials,
@@ -36,18 +36,18 @@ export const GCLOUD: Deployer = {
   proposeRemoval,
 };
 
-async function propose({ config, folder, offline, writePackages }: Target): Promise<Proposal> {
+async function propose({ config, folder, offline, writePackages }: DeployTarget): Promise<Proposal> {
   const topology = deriveTopology(config);
   const project = new GcloudProject(config.project);
   const { env } = project;
-  const inventory = offline ? EMPTY : await inspect(project, config);
+  const inventory = offline ? EMPTY_INVENTORY : await inspect(project, config);
   const isNew = !hasSubscriptions(inventory, config);
   if (isNew && !offline) await checkRegion(config, locationsOf(project));
   // A first deployment that failed in another region may have left a function, which has never received a message.
-  const abandoned = inventory.functions.filter((each) => isNew && regionOf(each) !== config.region);
-  const functions = inventory.functions.filter((each) => !abandoned.includes(each));
-  const wanted = layoutOf(config, topology);
-  const deployed = deployedLayout({ ...inventory, functions }, wanted);
+  const abandonedFunctions = inventory.functions.filter((each) => isNew && regionOf(each) !== config.region);
+  const functions = inventory.functions.filter((each) => !abandonedFunctions.includes(each));
+  const desiredLayout = layoutOf(config, topology);
+  const deployed = deployedLayout({ ...inventory, functions }, desiredLayout);
 
   const packages = await writePackages();
   const script = [packages.script, ...gcloudArguments(config, packages.folder)];
@@ -56,8 +56,10 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
   writeFileSync(details, commands);
   const notes = offline ? [] : await checkAccountQuota(project, commands);
 
-  const removed = functions.filter(({ name }) => !Object.hasOwn(wanted.functions, basename(name)));
-  const moved = topology.functions.filter(
+  const removedFunctions = functions.filter(
+    ({ name }) => !Object.hasOwn(desiredLayout.functions, basename(name)),
+  );
+  const movedFunctions = topology.functions.filter(
     ({ subscription, from }) => (inventory.subscriptions.get(subscription)?.topic ?? from) !== from,
   );
   const summary = [
@@ -65,34 +67,40 @@ async function propose({ config, folder, offline, writePackages }: Target): Prom
       const verb = Object.hasOwn(deployed.functions, name) ? 'update' : 'create';
       return `  ${verb}  function ${name} (${kind}): ${from} → ${targets.join(', ')}`;
     }),
-    ...moved.map(({ subscription }) => `  replace subscription ${subscription}`),
-    ...abandoned.map((each) => `  delete  function ${basename(each.name)} in ${regionOf(each)}`),
-    ...removed.map(
+    ...movedFunctions.map(({ subscription }) => `  replace subscription ${subscription}`),
+    ...abandonedFunctions.map((each) => `  delete  function ${basename(each.name)} in ${regionOf(each)}`),
+    ...removedFunctions.map(
       ({ name }) => `  delete  function ${basename(name)} and its subscriptions, except the dead letters`,
     ),
-    ...(wanted.republisher === null ? [] : [`  deploy  republisher (${wanted.republisher}) and queue delay`]),
-    `  create or update their topics, subscriptions, accounts, APIs${config.alerts === false ? '' : ', alerts'} and the database ${wanted.database}`,
+    ...(desiredLayout.republisher === null
+      ? []
+      : [`  deploy  republisher (${desiredLayout.republisher}) and queue delay`]),
+    `  create or update their topics, subscriptions, accounts, APIs${config.alerts === false ? '' : ', alerts'} and the database ${desiredLayout.database}`,
   ];
-  const apply = async (): Promise<Deployed> => {
-    recordPlace(config);
-    for (const each of abandoned) await deleteFunction(project, each, inventory);
-    for (const { subscription } of moved)
+  const apply = async (): Promise<DeployResult> => {
+    recordLocation(config);
+    for (const each of abandonedFunctions) await deleteFunction(project, each, inventory);
+    for (const { subscription } of movedFunctions)
       await project.run('pubsub', 'subscriptions', 'delete', subscription);
-    await runTool('bash', script, { env: { ...env, ...CHECKED }, visible: true }).catch((cause: unknown) => {
-      throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', { cause });
-    });
-    for (const each of removed) await deleteFunction(project, each, inventory);
+    await runTool('bash', script, { env: { ...env, ...CONFIG_CHECKED_ENV }, visible: true }).catch(
+      (cause: unknown) => {
+        throw new Error('The deployment stopped. Fix the error above and deploy again to continue.', {
+          cause,
+        });
+      },
+    );
+    for (const each of removedFunctions) await deleteFunction(project, each, inventory);
     return {
       environment: { GOOGLE_CLOUD_PROJECT: config.project, PUBSUB_GUARANTEES: JSON.stringify(topology.app) },
       description: await runTool('bash', [...script, '--describe'], { env }),
     };
   };
-  return { summary, losses: compareLayouts(deployed, wanted), notes, details, apply };
+  return { summary, losses: compareLayouts(deployed, desiredLayout), notes, details, apply };
 }
 
 /** Returns the project's inventory. Throws if the file cannot be deployed there. */
-async function inspect(project: GcloudProject, config: Target['config']): Promise<Inventory> {
-  await checkPlace(config);
+async function inspect(project: GcloudProject, config: DeployTarget['config']): Promise<Inventory> {
+  await checkLocationUnchanged(config);
   const inventory = await readInventory(project);
   rejectTerraform('function', inventory.functions);
   for (const [name, { existing }] of Object.entries(config.topics)) {
@@ -103,10 +111,10 @@ async function inspect(project: GcloudProject, config: Target['config']): Promis
   }
   const service = deriveTopology(config).republisher?.service;
   const serving = service === undefined ? [] : await project.appVersions(service, 'serving');
-  const foreign = serving.find(({ isOurs }) => !isOurs);
-  if (foreign !== undefined) {
+  const foreignVersion = serving.find(({ isOurs }) => !isOurs);
+  if (foreignVersion !== undefined) {
     throw new Error(
-      `${config.locate(['republisher'])}: the App Engine service "${service}" runs another program (version ${foreign.id}), and the republisher would take its traffic. Set \`republisher: { service: NAME }\` to an unused name.`,
+      `${config.locate(['republisher'])}: the App Engine service "${service}" runs another program (version ${foreignVersion.id}), and the republisher would take its traffic. Set \`republisher: { service: NAME }\` to an unused name.`,
     );
   }
   return inventory;
@@ -114,8 +122,12 @@ async function inspect(project: GcloudProject, config: Target['config']): Promis
 
 async function checkAccountQuota(project: GcloudProject, commands: string): Promise<readonly string[]> {
   const existing = await listAccounts(project);
-  const wanted = commands.match(/(?<=^gcloud iam service-accounts create )\S+/gm) ?? [];
-  return warnAboutAccounts(project.id, existing.size, wanted.filter((id) => !existing.has(id)).length);
+  const accountsToCreate = commands.match(/(?<=^gcloud iam service-accounts create )\S+/gm) ?? [];
+  return warnAboutAccounts(
+    project.id,
+    existing.size,
+    accountsToCreate.filter((id) => !existing.has(id)).length,
+  );
 }
 
 const LOCATION_COMMANDS = {

@@ -16,8 +16,8 @@ const APIS = {
 
 export type Api = keyof typeof APIS;
 type Resource = Readonly<Record<string, unknown>>;
-type Failure = Readonly<{ message?: string; details?: readonly Readonly<{ reason?: string }>[] }>;
-type Operation = Readonly<{ name?: string; done?: boolean; error?: Failure }>;
+type ApiError = Readonly<{ message?: string; details?: readonly Readonly<{ reason?: string }>[] }>;
+type Operation = Readonly<{ name?: string; done?: boolean; error?: ApiError }>;
 type Method = 'GET' | 'POST' | 'PATCH' | 'DELETE';
 
 const POLL_INTERVAL_MS = 2000;
@@ -82,7 +82,7 @@ export class GoogleProject {
       });
     const body = response.data ?? {};
     if (response.status === 200) return body;
-    const { message = response.statusText, details = [] } = (body['error'] ?? {}) as Failure;
+    const { message = response.statusText, details = [] } = (body['error'] ?? {}) as ApiError;
     const isDisabled = details.some(({ reason }) => reason === 'SERVICE_DISABLED');
     if (response.status === 404 || (isDisabled && method === 'GET')) return undefined;
     const advice: Readonly<Record<number, string>> = {

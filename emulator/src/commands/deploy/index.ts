@@ -11,9 +11,9 @@ import {
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
-import { ask } from './ask.ts';
+import { promptLine } from './ask.ts';
 import { findDefaultCredentials } from './credentials.ts';
-import type { Deployed, Proposal, Target } from './deployer.ts';
+import type { DeployResult, Proposal, DeployTarget } from './deployer.ts';
 import { destroy } from './destroy.ts';
 import { GCLOUD } from './gcloud.ts';
 import { type Loss, requireNoLoss } from './losses.ts';
@@ -41,8 +41,8 @@ const MAX_PLAN_BYTES = 256 * 1_048_576;
 
 export async function runDeploy(options: DeployOptions): Promise<number> {
   const retire = (options.retire ?? []).flatMap((names) => names.split(','));
-  const destroys = options.destroy === true;
-  if (destroys && (retire.length > 0 || options.checkPlan !== undefined)) {
+  const isDestroy = options.destroy === true;
+  if (isDestroy && (retire.length > 0 || options.checkPlan !== undefined)) {
     throw new Error('--destroy removes everything, so it cannot be combined with --retire or --check-plan.');
   }
   if (options.checkPlan !== undefined) return checkPlan(options.checkPlan, retire);
@@ -50,31 +50,31 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   const deployer = options.with === 'gcloud' ? GCLOUD : TERRAFORM;
   const config = loadConfig(options.config);
   deployer.check?.(config);
-  if (!destroys) await checkConfig(config);
+  if (!isDestroy) await checkConfig(config);
   const missing = (['project', 'region'] as const).filter((key) => config[key] === undefined);
-  const obstacles = [
+  const blockers = [
     ...missing.map(
       (key) =>
-        `${shortPath(config.path)} does not set \`${key}\`. Add a line such as "${key}: ${EXAMPLES[key]}".`,
+        `${shortPath(config.path)} does not set \`${key}\`. Add a line such as "${key}: ${EXAMPLE_VALUES[key]}".`,
     ),
     ...(deployer.hasCredentials() ? [] : [`No Google credentials were found. ${deployer.login}`]),
   ];
-  if (obstacles.length > 0 && (destroys || !options.dryRun)) throw new Error(obstacles.join('\n'));
-  if (destroys) return destroy(deployer, createTarget(config, false), options.dryRun);
+  if (blockers.length > 0 && (isDestroy || !options.dryRun)) throw new Error(blockers.join('\n'));
+  if (isDestroy) return destroy(deployer, createTarget(config, false), options.dryRun);
   if (!options.dryRun && !options.yes && !process.stdin.isTTY) {
     throw new Error(
       'There is no terminal to confirm the plan. Add --yes to apply it, or --dry-run to only show it.',
     );
   }
 
-  const target = createTarget(config, obstacles.length > 0);
+  const target = createTarget(config, blockers.length > 0);
   const proposal = await deployer.propose(target);
   const retired = target.offline ? [] : requireNoLoss(proposal.losses, retire);
   printPlan(target, proposal, retired);
   for (const warning of configWarnings(config)) print(`\n${warning}`);
   if (options.dryRun) {
     print('\nDry run: nothing was changed.');
-    if (target.offline) await printNextSteps(target.config, obstacles);
+    if (target.offline) await printNextSteps(target.config, blockers);
     return 0;
   }
   if (!options.yes && proposal.summary.length > 0 && !(await confirm(target.config.project))) {
@@ -84,7 +84,7 @@ export async function runDeploy(options: DeployOptions): Promise<number> {
   return report(await proposal.apply(), target, options);
 }
 
-const EXAMPLES = { project: 'my-shop', region: 'europe-west1' } as const;
+const EXAMPLE_VALUES = { project: 'my-shop', region: 'europe-west1' } as const;
 
 function checkPlan(file: string, retire: readonly string[]): number {
   const text = readText(file, { maxBytes: MAX_PLAN_BYTES });
@@ -105,7 +105,7 @@ function checkPlan(file: string, retire: readonly string[]): number {
   return 0;
 }
 
-function createTarget(config: Config, offline: boolean): Target {
+function createTarget(config: Config, offline: boolean): DeployTarget {
   // The topology has placeholders for a missing project or region.
   const { project, region } = deriveTopology(config);
   const folder = join(createWorkFolder(config), 'deploy', parse(config.path).name);
@@ -124,15 +124,15 @@ function createTarget(config: Config, offline: boolean): Target {
 }
 
 function printPlan(
-  { config, offline }: Target,
+  { config, offline }: DeployTarget,
   { summary, details, notes = [] }: Proposal,
   retired: readonly Loss[],
 ): void {
-  const place = `${config.project} in ${config.region}`;
+  const location = `${config.project} in ${config.region}`;
   print(
     offline
-      ? `\nPlan for an EMPTY project (${place}). Google was not contacted, so it is not compared with any deployment.`
-      : `\nPlan for ${place}:`,
+      ? `\nPlan for an EMPTY project (${location}). Google was not contacted, so it is not compared with any deployment.`
+      : `\nPlan for ${location}:`,
   );
   print(summary.length === 0 ? '  No changes.' : summary.join('\n'));
   print(`Full plan: ${shortPath(details)}`);
@@ -145,9 +145,9 @@ function printRetired(losses: readonly Loss[]): void {
   print(['\nAccepted with --retire:', ...losses.map(({ problem }) => `  ${problem}`)].join('\n'));
 }
 
-async function printNextSteps(config: Target['config'], obstacles: readonly string[]): Promise<void> {
+async function printNextSteps(config: DeployTarget['config'], blockers: readonly string[]): Promise<void> {
   const { createApp, image } = config.republisher;
-  const steps = [...obstacles];
+  const steps = [...blockers];
   // Only Google can confirm that a region lacks a service, so an offline plan does not fail for it.
   await checkRegion(config).catch((error: unknown) => steps.push((error as Error).message));
   if (deriveTopology(config).republisher !== undefined && !createApp && image === undefined) {
@@ -159,9 +159,13 @@ async function printNextSteps(config: Target['config'], obstacles: readonly stri
 }
 
 const confirm = async (project: string): Promise<boolean> =>
-  /^y(es)?$/i.test(await ask(`\nApply this plan to ${project}? [y/N] `));
+  /^y(es)?$/i.test(await promptLine(`\nApply this plan to ${project}? [y/N] `));
 
-async function report(deployed: Deployed, { folder }: Target, { doctor }: DeployOptions): Promise<number> {
+async function report(
+  deployed: DeployResult,
+  { folder }: DeployTarget,
+  { doctor }: DeployOptions,
+): Promise<number> {
   const description = join(folder, 'guarantees.json');
   writeFileSync(description, deployed.description);
   const code = await runDoctor(doctor, description);

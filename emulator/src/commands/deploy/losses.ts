@@ -31,17 +31,17 @@ export type Loss = Readonly<{
   remedy: string;
 }>;
 
-const DRAIN = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
+const DRAIN_REMEDY = 'Restore it, deploy any replacement beside it under a new name, and let it drain.';
 
 /** `after` is undefined if the whole deployment is removed. */
 export function compareLayouts(before: Layout, after: Layout | undefined): readonly Loss[] {
   return [
     ...(after === undefined ? [] : compareSettings(before, after)),
-    ...Object.entries(before.functions).flatMap(([name, old]) =>
-      lossesOf('Function', name, functionChanges(old, lookUp(after?.functions, name))),
+    ...Object.entries(before.functions).flatMap(([name, previous]) =>
+      lossesOf('Function', name, functionChanges(previous, lookUp(after?.functions, name))),
     ),
-    ...Object.entries(before.subscribers).flatMap(([name, old]) =>
-      lossesOf('Subscriber', name, subscriberChanges(old, lookUp(after?.subscribers, name))),
+    ...Object.entries(before.subscribers).flatMap(([name, previous]) =>
+      lossesOf('Subscriber', name, subscriberChanges(previous, lookUp(after?.subscribers, name))),
     ),
   ];
 }
@@ -49,20 +49,20 @@ export function compareLayouts(before: Layout, after: Layout | undefined): reado
 const lookUp = <T>(record: Readonly<Record<string, T>> | undefined, name: string): T | undefined =>
   record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined;
 
-const lossesOf = (noun: string, name: string, changes: readonly string[]): readonly Loss[] =>
-  changes.map((change) => ({ name, problem: `${noun} "${name}" ${change}`, remedy: DRAIN }));
+const lossesOf = (consumerType: string, name: string, changes: readonly string[]): readonly Loss[] =>
+  changes.map((change) => ({ name, problem: `${consumerType} "${name}" ${change}`, remedy: DRAIN_REMEDY }));
 
-const REMOVED =
+const REMOVED_MESSAGE =
   'is removed or renamed. Its backlog and delayed messages would never be processed, and a new name starts without its deduplication and ordering records.';
 
-const LOSES_DEBOUNCE =
+const LOSES_DEBOUNCE_MESSAGE =
   'loses `debounce`. The last message of each open burst is already acknowledged, and might never be delivered.';
 
 const sourceChange = (from: string, to: string): string =>
   `changes its source from "${from}" to "${to}". Its subscription would be replaced and the backlog lost.`;
 
 function functionChanges(before: FunctionLayout, after: FunctionLayout | undefined): readonly string[] {
-  if (after === undefined) return [REMOVED];
+  if (after === undefined) return [REMOVED_MESSAGE];
   const changes = before.from === after.from ? [] : [sourceChange(before.from, after.from)];
   if (before.kind !== after.kind) {
     changes.push(
@@ -73,7 +73,7 @@ function functionChanges(before: FunctionLayout, after: FunctionLayout | undefin
       `changes its target from "${before.to}" to "${after.to}". Delayed messages that wait for the old target would become dead letters.`,
     );
   }
-  if (before.debounces === true && after.debounces !== true) changes.push(LOSES_DEBOUNCE);
+  if (before.debounces === true && after.debounces !== true) changes.push(LOSES_DEBOUNCE_MESSAGE);
   else if (before.returns === true && after.returns !== true) {
     changes.push(
       'loses its last policy, and with it the return topic. The messages that it has delayed could not return to it.',
@@ -86,9 +86,9 @@ function subscriberChanges(
   before: Layout['subscribers'][string],
   after: Layout['subscribers'][string] | undefined,
 ): readonly string[] {
-  if (after === undefined) return [REMOVED];
+  if (after === undefined) return [REMOVED_MESSAGE];
   const changes = before.topic === after.topic ? [] : [sourceChange(before.topic, after.topic)];
-  if (before.debounce !== undefined && after.debounce === undefined) changes.push(LOSES_DEBOUNCE);
+  if (before.debounce !== undefined && after.debounce === undefined) changes.push(LOSES_DEBOUNCE_MESSAGE);
   else if (before.later && !after.later && after.debounce === undefined) {
     changes.push('loses `later`. The messages that it has delayed could not return to it.');
   }
@@ -132,13 +132,15 @@ export function requireNoLoss(losses: readonly Loss[], retire: readonly string[]
   return losses;
 }
 
-function explain(remaining: readonly Loss[], all: readonly Loss[]): string {
+function explain(remaining: readonly Loss[], allLosses: readonly Loss[]): string {
   const lines = ['This change could lose messages, so nothing was deployed.'];
   for (const group of Map.groupBy(remaining, (loss) => loss.name ?? loss.problem).values()) {
     lines.push('', ...group.map(({ problem }) => `  ${problem}`), `  Instead: ${group[0]?.remedy}`);
   }
-  if (all.every(({ name }) => name !== undefined)) {
-    const options = [...new Set(all.map(({ name, follows }) => `--retire ${follows ?? name}`))].join(' ');
+  if (allLosses.every(({ name }) => name !== undefined)) {
+    const options = [...new Set(allLosses.map(({ name, follows }) => `--retire ${follows ?? name}`))].join(
+      ' ',
+    );
     lines.push('', `Once these are drained, repeat the change with: ${options}`);
     lines.push(
       'That gives up any message that still waits in them. Terraform also deletes the dead letters of a removed name.',

@@ -22,7 +22,7 @@ export type Plan = Readonly<{
 }>;
 
 /** The consequence of deleting each type of resource. */
-const HOLDS: Readonly<Record<string, string>> = {
+const DELETION_CONSEQUENCES: Readonly<Record<string, string>> = {
   google_cloud_tasks_queue: 'its tasks are delayed messages',
   google_pubsub_subscription: 'it holds unacknowledged messages',
   google_pubsub_topic: 'publishing to it fails, and all its subscriptions are detached',
@@ -36,16 +36,19 @@ const HOLDS: Readonly<Record<string, string>> = {
  * Resources that are safe to delete: a lost wake-up only causes a delay, and no message depends on the build and sweep
  * accounts.
  */
-const HARMLESS = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
+const SAFE_TO_DELETE = /\bmodule\.(wake_queue|sweeps)\[|\.google_service_account\.build\b/;
 
 /** The changes that delete or replace a resource that messages depend on. */
-export const removals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
+export const riskyRemovals = ({ resource_changes: changes = [] }: Plan): readonly ResourceChange[] =>
   changes.filter(
     ({ address, type, change }) =>
-      type in HOLDS && change.actions.includes('delete') && !HARMLESS.test(address),
+      type in DELETION_CONSEQUENCES && change.actions.includes('delete') && !SAFE_TO_DELETE.test(address),
   );
 
-export const created = ({ resource_changes: changes = [] }: Plan, type: string): readonly ResourceChange[] =>
+export const plannedCreations = (
+  { resource_changes: changes = [] }: Plan,
+  type: string,
+): readonly ResourceChange[] =>
   changes.filter((each) => each.type === type && each.change.actions.join() === 'create');
 
 export function nameOf({ address, type, change }: ResourceChange): string {
@@ -59,7 +62,7 @@ function describeRemoval(resource: ResourceChange): string {
   const { actions, replace_paths: paths = [] } = resource.change;
   const cause = paths.length === 0 ? '' : ` for ${paths.map((path) => path.join('.')).join(', ')}`;
   const outcome = actions.includes('create') ? `replaced${cause}` : 'destroyed';
-  return `${resource.address} (${nameOf(resource)}) is ${outcome}: ${HOLDS[resource.type]}.`;
+  return `${resource.address} (${nameOf(resource)}) is ${outcome}: ${DELETION_CONSEQUENCES[resource.type]}.`;
 }
 
 /** The function, subscriber or shared service of the `stack` module that a resource belongs to. */
@@ -73,51 +76,52 @@ function ownerOf({ address }: ResourceChange): string | undefined {
 
 function lossOfRemoval(resource: ResourceChange): Loss {
   const problem = describeRemoval(resource);
-  const forget = 'To keep it outside Terraform, run `terraform state rm` on that address.';
-  if (resource.type === 'google_firestore_database') return { problem, remedy: `Keep it. ${forget}` };
+  const stateRmHint = 'To keep it outside Terraform, run `terraform state rm` on that address.';
+  if (resource.type === 'google_firestore_database') return { problem, remedy: `Keep it. ${stateRmHint}` };
   const owner = ownerOf(resource);
   if (owner === undefined && resource.type === 'google_pubsub_topic') {
     // A topic can have the name of a function, and retiring the function must not delete it.
-    const remedy = `Keep it under \`topics:\` until nothing uses it. ${forget}`;
+    const remedy = `Keep it under \`topics:\` until nothing uses it. ${stateRmHint}`;
     return { name: `topics/${nameOf(resource)}`, problem, remedy };
   }
   return { name: owner ?? nameOf(resource), problem, remedy: 'Keep it until it is drained.' };
 }
 
 /** Field settings count too: they are the only trace of a database that Terraform did not create. */
-const STORES_DATA =
+const DATA_RESOURCE_TYPES =
   /^google_(pubsub_subscription|cloud_tasks_queue|firestore_|redis_instance|sql_database_instance)/;
 
 export function findLosses(plan: Plan): readonly Loss[] {
   const hasData = plan.resource_changes?.some(
-    ({ type, change }) => change.before !== null && change.importing === undefined && STORES_DATA.test(type),
+    ({ type, change }) =>
+      change.before !== null && change.importing === undefined && DATA_RESOURCE_TYPES.test(type),
   );
   // A first apply that failed early has nothing to lose, except a topic that the user may have subscribed to.
   if (hasData !== true) {
-    return removals(plan)
+    return riskyRemovals(plan)
       .filter(({ type }) => type === 'google_pubsub_topic')
       .map(lossOfRemoval);
   }
-  const changed = (plan.resource_changes ?? []).flatMap(({ address, change: { before, after } }) =>
+  const layoutLosses = (plan.resource_changes ?? []).flatMap(({ address, change: { before, after } }) =>
     address.endsWith('.terraform_data.topology') && before !== null
       ? compareLayouts(before['input'] as Layout, after?.['input'] as Layout | undefined)
       : [],
   );
   // A new project, region or database replaces nearly everything. One line explains that better than a list.
-  if (changed.some(({ name }) => name === undefined)) return changed;
-  const explained = new Set(changed.map(({ name }) => name));
-  const removed = removals(plan).map((resource) => {
+  if (layoutLosses.some(({ name }) => name === undefined)) return layoutLosses;
+  const explainedNames = new Set(layoutLosses.map(({ name }) => name));
+  const removed = riskyRemovals(plan).map((resource) => {
     // Desk has a subscription on the dead letters of each function and subscriber, and of the republisher.
     const follows = /\.google_pubsub_subscription\.store\["([^"]+)"\]$/.exec(resource.address)?.[1];
     return {
       ...lossOfRemoval(resource),
-      ...(follows !== undefined && explained.has(follows) && { follows }),
+      ...(follows !== undefined && explainedNames.has(follows) && { follows }),
     };
   });
-  return [...changed, ...removed.filter(({ name }) => !explained.has(name))];
+  return [...layoutLosses, ...removed.filter(({ name }) => !explainedNames.has(name))];
 }
 
-const NOUNS: Readonly<Record<string, string>> = {
+const RESOURCE_LABELS: Readonly<Record<string, string>> = {
   google_app_engine_application: 'App Engine app (permanent) and its default Firestore database',
   google_app_engine_standard_app_version: 'App Engine version of the service',
   google_cloud_run_v2_service: 'Cloud Run service',
@@ -132,7 +136,7 @@ const NOUNS: Readonly<Record<string, string>> = {
 };
 
 /** Resources that are only counted. The first pattern that matches the type applies. */
-const COUNTED: readonly (readonly [RegExp, string])[] = [
+const COUNTED_GROUPS: readonly (readonly [RegExp, string])[] = [
   [/_iam_/, 'IAM grants and roles'],
   [/^google_firestore_/, 'index and TTL settings'],
   [/^google_(monitoring|logging)_/, 'alerts and dashboards'],
@@ -154,15 +158,15 @@ export const pendingChanges = (plan: Plan): readonly ResourceChange[] =>
   (plan.resource_changes ?? []).filter((resource) => verbOf(resource) !== undefined);
 
 /** Returns a label such as "topic orders", or the group name of a resource that is only counted. */
-export function describe(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
+export function describeResource(resource: ResourceChange): Readonly<{ text: string; isNamed: boolean }> {
   // Terraform cannot delete an app, and only drops it from the state.
   const isForgotten = resource.type === 'google_app_engine_application' && verbOf(resource) === 'delete';
-  const noun = isForgotten ? undefined : NOUNS[resource.type];
-  if (noun === undefined) {
-    return { text: COUNTED.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
+  const label = isForgotten ? undefined : RESOURCE_LABELS[resource.type];
+  if (label === undefined) {
+    return { text: COUNTED_GROUPS.find(([type]) => type.test(resource.type))?.[1] ?? '', isNamed: false };
   }
   const name = nameOf(resource);
-  return { text: name === resource.address ? noun : `${noun} ${name}`, isNamed: true };
+  return { text: name === resource.address ? label : `${label} ${name}`, isNamed: true };
 }
 
 /** Returns the distinct texts in order, each with its count. */
@@ -172,10 +176,11 @@ export const withCounts = (texts: readonly string[]): readonly string[] =>
 /** Returns the lines of a short plan, or no lines if nothing changes. */
 export function summarize(plan: Plan): readonly string[] {
   const changes = pendingChanges(plan);
-  const line = (resource: ResourceChange) => `  ${verbOf(resource)?.padEnd(8)}${describe(resource).text}`;
-  const named = changes.filter((each) => describe(each).isNamed);
-  const groups = [...Map.groupBy(named, (resource) => ownerOf(resource) ?? 'Shared')];
-  const counts = withCounts(changes.filter((each) => !describe(each).isNamed).map(line));
+  const line = (resource: ResourceChange) =>
+    `  ${verbOf(resource)?.padEnd(8)}${describeResource(resource).text}`;
+  const namedChanges = changes.filter((each) => describeResource(each).isNamed);
+  const groups = [...Map.groupBy(namedChanges, (resource) => ownerOf(resource) ?? 'Shared')];
+  const counts = withCounts(changes.filter((each) => !describeResource(each).isNamed).map(line));
   return [
     ...groups.flatMap(([owner, resources]) => [`${owner}:`, ...resources.map(line)]),
     ...(counts.length === 0 ? [] : ['Other:', ...counts]),

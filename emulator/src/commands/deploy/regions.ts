@@ -1,29 +1,29 @@
 /** Rejects a region that lacks a service which the config file needs. Functions and Firestore exist in more regions. */
 import { deriveTopology } from '../../config-file/index.ts';
-import type { Target } from './deployer.ts';
+import type { DeployTarget } from './deployer.ts';
 
 export type RegionalApi = 'appengine' | 'cloudscheduler' | 'cloudtasks';
 
 /** Returns the location IDs that Google lists for an API, or undefined if the API is disabled. */
 export type ListLocations = (api: RegionalApi) => Promise<readonly string[] | undefined>;
 
-const numbered = (area: string, ...numbers: readonly number[]): readonly string[] =>
+const numberedRegions = (area: string, ...numbers: readonly number[]): readonly string[] =>
   numbers.map((number) => `${area}${number}`);
 
 /** https://cloud.google.com/tasks/docs/locations. App Engine has the same regions. */
 const TASKS_REGIONS: readonly string[] = [
-  ...numbered('asia-east', 1, 2),
-  ...numbered('asia-northeast', 1, 2, 3),
+  ...numberedRegions('asia-east', 1, 2),
+  ...numberedRegions('asia-northeast', 1, 2, 3),
   'asia-south1',
-  ...numbered('asia-southeast', 1, 2),
+  ...numberedRegions('asia-southeast', 1, 2),
   'australia-southeast1',
   'europe-central2',
-  ...numbered('europe-west', 1, 2, 3, 6),
+  ...numberedRegions('europe-west', 1, 2, 3, 6),
   'northamerica-northeast1',
   'southamerica-east1',
   'us-central1',
-  ...numbered('us-east', 1, 4),
-  ...numbered('us-west', 1, 2, 3, 4),
+  ...numberedRegions('us-east', 1, 4),
+  ...numberedRegions('us-west', 1, 2, 3, 4),
 ];
 
 /** https://cloud.google.com/scheduler/docs/locations */
@@ -31,8 +31,8 @@ const SCHEDULER_REGIONS: readonly string[] = [
   ...TASKS_REGIONS,
   'asia-south2',
   'asia-southeast3',
-  ...numbered('europe-west', 4, 8, 9, 12),
-  ...numbered('me-central', 1, 2),
+  ...numberedRegions('europe-west', 4, 8, 9, 12),
+  ...numberedRegions('me-central', 1, 2),
   'me-west1',
   'northamerica-northeast2',
   'us-south1',
@@ -44,7 +44,7 @@ export const regionOfLocation = (location: string): string =>
 
 type Service = Readonly<{ api: RegionalApi; title: string; regions: readonly string[] }>;
 
-function neededServices(config: Target['config']): readonly Service[] {
+function neededServices(config: DeployTarget['config']): readonly Service[] {
   const { functions, queues, republisher } = deriveTopology(config);
   const services: Service[] = [];
   if (queues.delay !== undefined || queues.wake !== undefined) {
@@ -53,8 +53,10 @@ function neededServices(config: Target['config']): readonly Service[] {
   if (republisher !== undefined && config.republisher.image === undefined) {
     services.push({ api: 'appengine', title: 'App Engine', regions: TASKS_REGIONS });
   }
-  const sweeps = functions.some(({ kind, outboxTopics }) => kind !== 'dedup' || outboxTopics !== undefined);
-  if (sweeps || config.desk) {
+  const hasSweeps = functions.some(
+    ({ kind, outboxTopics }) => kind !== 'dedup' || outboxTopics !== undefined,
+  );
+  if (hasSweeps || config.desk) {
     services.push({ api: 'cloudscheduler', title: 'Cloud Scheduler', regions: SCHEDULER_REGIONS });
   }
   return services;
@@ -65,23 +67,25 @@ function neededServices(config: Target['config']): readonly Service[] {
  * built-in lists are used. If an API is enabled, its live list can also admit a newer region.
  */
 export async function checkRegion(
-  config: Target['config'],
+  config: DeployTarget['config'],
   listLocations: ListLocations = async () => undefined,
 ): Promise<void> {
   const { project, region } = config;
   const services = neededServices(config);
   const missing: Service[] = [];
   for (const service of services.filter(({ regions }) => !regions.includes(region))) {
-    const listed = (await listLocations(service.api)) ?? [];
-    if (!listed.map(regionOfLocation).includes(region)) missing.push(service);
+    const liveLocations = (await listLocations(service.api)) ?? [];
+    if (!liveLocations.map(regionOfLocation).includes(region)) missing.push(service);
   }
   if (missing.length === 0) return;
-  const usable = SCHEDULER_REGIONS.filter((each) => services.every(({ regions }) => regions.includes(each)));
-  const nearby = usable.filter((each) => each.split('-')[0] === region.split('-')[0]);
+  const usableRegions = SCHEDULER_REGIONS.filter((each) =>
+    services.every(({ regions }) => regions.includes(each)),
+  );
+  const nearbyRegions = usableRegions.filter((each) => each.split('-')[0] === region.split('-')[0]);
   const titles = new Intl.ListFormat('en').format(missing.map(({ title }) => title));
   const apis = missing.map(({ api }) => `${api}.googleapis.com`).join(' ');
   throw new Error(
-    `${config.locate(['region'])}: this file needs ${titles}, which ${region} does not have. Use one of: ${(nearby.length > 0 ? nearby : usable).toSorted().join(', ')}.\n` +
+    `${config.locate(['region'])}: this file needs ${titles}, which ${region} does not have. Use one of: ${(nearbyRegions.length > 0 ? nearbyRegions : usableRegions).toSorted().join(', ')}.\n` +
       `If Google has added the region recently, enable the APIs so that deploy can ask them: gcloud services enable ${apis} --project=${project}`,
   );
 }

@@ -6,10 +6,10 @@ import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { assetPath } from '../../assets.ts';
 import { canDeleteService, deleteService } from './app-engine.ts';
-import type { Removal, Target } from './deployer.ts';
-import { KEPT } from './destroy.ts';
+import type { Removal, DeployTarget } from './deployer.ts';
+import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { GoogleProject } from './google-project.ts';
-import { describe, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
+import { describeResource, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
 import { TerraformRoot } from './terraform-root.ts';
 import { locateState, type StateResource, valuesOf } from './terraform-state.ts';
 import { print } from './tool.ts';
@@ -19,14 +19,14 @@ import { print } from './tool.ts';
  * because the provider rejects a database that its state marks as protected. Field settings are deleted with their
  * database, or kept so that its records still expire.
  */
-const FORGOTTEN =
+const STATE_ONLY_REMOVAL_TYPES =
   /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
 
 /** A conditional grant belongs to this toolkit. An unconditional grant may also have been made by the user. */
 const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
   String(member).endsWith('@appspot.gserviceaccount.com') && ((condition ?? []) as unknown[]).length === 0;
 
-export async function proposeRemoval({ config, folder }: Target): Promise<Removal | undefined> {
+export async function proposeRemoval({ config, folder }: DeployTarget): Promise<Removal | undefined> {
   const root = new TerraformRoot(join(folder, 'terraform-destroy'), locateState(config.path));
   // A plain `terraform apply` in this folder would remove everything without asking for the project ID.
   process.once('exit', () => rmSync(join(root.folder, 'backend.tf'), { force: true }));
@@ -38,17 +38,19 @@ export async function proposeRemoval({ config, folder }: Target): Promise<Remova
     print('  It is empty. If the project still has a deployment, restore its state, or add --with gcloud.');
     return undefined;
   }
-  const other = resources
+  const otherProject = resources
     .map(({ attributes }) => attributes['project'])
     .find((id) => id && id !== config.project);
-  if (typeof other === 'string') {
+  if (typeof otherProject === 'string') {
     throw new Error(
-      `${config.locate(['project'])}: the state has resources in ${other}, not in ${config.project}. To remove them, set \`project: ${other}\`.`,
+      `${config.locate(['project'])}: the state has resources in ${otherProject}, not in ${config.project}. To remove them, set \`project: ${otherProject}\`.`,
     );
   }
 
-  const forgotten = resources.filter((each) => FORGOTTEN.test(each.type) || isDefaultAccountGrant(each));
-  const blocks = [...new Set(forgotten.map(({ block }) => block))];
+  const stateOnlyResources = resources.filter(
+    (each) => STATE_ONLY_REMOVAL_TYPES.test(each.type) || isDefaultAccountGrant(each),
+  );
+  const blocks = [...new Set(stateOnlyResources.map(({ block }) => block))];
   root.write(
     'main.tf',
     blocks
@@ -88,7 +90,7 @@ async function deleteDatabase(google: GoogleProject, name: string): Promise<void
 /** `services` are the App Engine services to delete. */
 async function describeRemoval(
   google: GoogleProject,
-  config: Target['config'],
+  config: DeployTarget['config'],
   resources: readonly StateResource[],
   plan: Plan,
 ): Promise<Omit<Removal, 'apply'> & Readonly<{ services: readonly string[] }>> {
@@ -106,12 +108,15 @@ async function describeRemoval(
         return { name, detached: attached.map(inProject).filter((each) => !subscriptions.includes(each)) };
       }),
   );
-  const rest = deleted.filter(({ type }) => !/^google_pubsub_(subscription|topic)$/.test(type)).map(describe);
+  const otherDeletions = deleted
+    .filter(({ type }) => !/^google_pubsub_(subscription|topic)$/.test(type))
+    .map(describeResource);
 
-  const hosts = valuesOf(resources, 'google_app_engine_standard_app_version', 'service');
-  const canDelete = await Promise.all(hosts.map(async (service) => canDeleteService(google, service)));
-  const services = hosts.filter((_, index) => canDelete[index]);
-  const hasApp = hosts.length > 0 || resources.some(({ type }) => type === 'google_app_engine_application');
+  const appServices = valuesOf(resources, 'google_app_engine_standard_app_version', 'service');
+  const canDelete = await Promise.all(appServices.map(async (service) => canDeleteService(google, service)));
+  const services = appServices.filter((_, index) => canDelete[index]);
+  const hasApp =
+    appServices.length > 0 || resources.some(({ type }) => type === 'google_app_engine_application');
   return {
     subscriptions,
     topics,
@@ -120,23 +125,23 @@ async function describeRemoval(
     services,
     others: [
       ...services.map((service) => `App Engine service ${service}`),
-      ...rest.flatMap(({ text, isNamed }) => (isNamed ? [text] : [])).toSorted(),
-      ...withCounts(rest.flatMap(({ text, isNamed }) => (isNamed ? [] : [text]))),
+      ...otherDeletions.flatMap(({ text, isNamed }) => (isNamed ? [text] : [])).toSorted(),
+      ...withCounts(otherDeletions.flatMap(({ text, isNamed }) => (isNamed ? [] : [text]))),
     ],
     kept: [
       ...valuesOf(resources, 'google_firestore_field', 'database')
         .filter((name) => name !== database)
-        .map(KEPT.database),
+        .map(RETAINED_DESCRIPTIONS.database),
       ...Object.entries(config.topics).flatMap(([name, { existing }]) =>
-        existing && !topics.some((topic) => topic.name === name) ? [KEPT.topic(name)] : [],
+        existing && !topics.some((topic) => topic.name === name) ? [RETAINED_DESCRIPTIONS.topic(name)] : [],
       ),
-      ...hosts
+      ...appServices
         .filter((service) => service !== 'default' && !services.includes(service))
         .map((service) => `the App Engine service ${service}, because it has a version of your own`),
-      ...(hasApp ? [KEPT.app] : []),
-      ...(resources.some(isDefaultAccountGrant) ? [KEPT.defaultAccountGrants] : []),
-      ...valuesOf(resources, 'google_project_iam_custom_role', 'role_id').map(KEPT.role),
-      KEPT.apis,
+      ...(hasApp ? [RETAINED_DESCRIPTIONS.app] : []),
+      ...(resources.some(isDefaultAccountGrant) ? [RETAINED_DESCRIPTIONS.defaultAccountGrants] : []),
+      ...valuesOf(resources, 'google_project_iam_custom_role', 'role_id').map(RETAINED_DESCRIPTIONS.role),
+      RETAINED_DESCRIPTIONS.apis,
     ],
   };
 }

@@ -1,7 +1,13 @@
 /** Turns the events of `terraform apply -json` into short progress lines. Terraform's own output has thousands. */
-import { created, describe, pendingChanges, type Plan, type ResourceChange } from './plan.ts';
+import {
+  plannedCreations,
+  describeResource,
+  pendingChanges,
+  type Plan,
+  type ResourceChange,
+} from './plan.ts';
 
-type Event = Readonly<{
+type TerraformEvent = Readonly<{
   type?: string;
   '@timestamp'?: string;
   hook?: Readonly<{ resource?: Readonly<{ addr: string }>; action?: string }>;
@@ -17,7 +23,7 @@ type Event = Readonly<{
 const REPORT_INTERVAL_MS = 30_000;
 /** Google's default quota for new service accounts. */
 const ACCOUNTS_PER_MINUTE = 5;
-const FINISHED: Readonly<Record<string, string>> = {
+const PAST_TENSE: Readonly<Record<string, string>> = {
   create: 'created',
   update: 'updated',
   delete: 'deleted',
@@ -26,13 +32,17 @@ const FINISHED: Readonly<Record<string, string>> = {
 /** A rough lower bound from Google's documented times, or undefined for a plan that takes seconds. */
 export function estimateMinutes(plan: Plan): number | undefined {
   const changes = pendingChanges(plan).filter(({ change }) => change.actions.join() !== 'delete');
-  const has = (type: RegExp) => changes.some((each) => type.test(each.type));
-  const accounts = Math.floor(created(plan, 'google_service_account').length / ACCOUNTS_PER_MINUTE);
-  const waits = has(/^google_project_service$/) ? 5 : 0;
-  const builds = has(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/) ? 5 : 0;
+  const changesType = (type: RegExp) => changes.some((each) => type.test(each.type));
+  const accountMinutes = Math.floor(
+    plannedCreations(plan, 'google_service_account').length / ACCOUNTS_PER_MINUTE,
+  );
+  const apiMinutes = changesType(/^google_project_service$/) ? 5 : 0;
+  const buildMinutes = changesType(/^google_(cloudfunctions2_function|app_engine_standard_app_version)$/)
+    ? 5
+    : 0;
   // A TTL policy takes ten minutes or more, and the other resources are created meanwhile.
-  const policies = has(/^google_firestore_field$/) ? 10 : 0;
-  return waits + Math.max(policies, accounts + builds) || undefined;
+  const ttlPolicyMinutes = changesType(/^google_firestore_field$/) ? 10 : 0;
+  return apiMinutes + Math.max(ttlPolicyMinutes, accountMinutes + buildMinutes) || undefined;
 }
 
 export class Progress {
@@ -66,11 +76,11 @@ export class Progress {
     if (type === 'apply_errored' || type === 'apply_complete') this.#running.delete(resource);
     if (type === 'apply_complete') {
       this.#done.add(resource);
-      const { text, isNamed } = describe(resource);
+      const { text, isNamed } = describeResource(resource);
       const isLast = this.#done.size === this.#changes.size;
-      if (isNamed || isLast) this.#report(`${FINISHED[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
+      if (isNamed || isLast) this.#report(`${PAST_TENSE[hook?.action ?? ''] ?? 'changed'} ${text}`, now);
     } else if (type === 'apply_progress' && now - this.#reportedAt >= REPORT_INTERVAL_MS) {
-      const groups = Map.groupBy(this.#running, (each) => describe(each).text);
+      const groups = Map.groupBy(this.#running, (each) => describeResource(each).text);
       const names = [...groups].map(([text, { length }]) => (length === 1 ? text : `${text} (${length})`));
       this.#report(`waiting for ${names.join(', ')}`, now);
     }
@@ -83,9 +93,9 @@ export class Progress {
 }
 
 /** A wrapper script around Terraform may print lines of its own. */
-function parseEvent(line: string): Event {
+function parseEvent(line: string): TerraformEvent {
   try {
-    return (JSON.parse(line) ?? {}) as Event;
+    return (JSON.parse(line) ?? {}) as TerraformEvent;
   } catch {
     return {};
   }

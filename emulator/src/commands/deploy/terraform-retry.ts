@@ -1,4 +1,4 @@
-import { pendingChanges, type Plan, removals } from './plan.ts';
+import { pendingChanges, type Plan, riskyRemovals } from './plan.ts';
 import { ApplyError } from './terraform-root.ts';
 
 type Steps = Readonly<{
@@ -17,17 +17,21 @@ const isRateLimit = (error: unknown): boolean =>
  * The provider retries a request that exceeds a per-minute quota, but not for long enough to create dozens of service
  * accounts. This repeats the apply as long as it makes progress and removes nothing that the user has not seen.
  */
-export async function applyWithinQuotas(confirmed: Plan, steps: Steps): Promise<void> {
-  const accepted = new Set(removals(confirmed).map(({ address }) => address));
-  for (let plan = confirmed; ; ) {
+export async function applyWithinQuotas(confirmedPlan: Plan, steps: Steps): Promise<void> {
+  const confirmedRemovals = new Set(riskyRemovals(confirmedPlan).map(({ address }) => address));
+  for (let plan = confirmedPlan; ; ) {
     try {
       return await steps.apply(plan);
     } catch (error) {
       if (!isRateLimit(error)) throw error;
-      const rest = await steps.planRest();
-      const hasProgressed = pendingChanges(rest).length < pendingChanges(plan).length;
-      if (!hasProgressed || removals(rest).some(({ address }) => !accepted.has(address))) throw error;
-      plan = rest;
+      const remainingPlan = await steps.planRest();
+      const hasProgressed = pendingChanges(remainingPlan).length < pendingChanges(plan).length;
+      if (
+        !hasProgressed ||
+        riskyRemovals(remainingPlan).some(({ address }) => !confirmedRemovals.has(address))
+      )
+        throw error;
+      plan = remainingPlan;
     }
   }
 }

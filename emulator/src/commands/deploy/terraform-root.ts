@@ -103,16 +103,16 @@ export class TerraformRoot {
       });
     } catch (cause) {
       const errors = progress.errors.length > 0 ? progress.errors.join('\n\n') : (cause as Error).message;
-      const unsaved = join(this.folder, 'errored.tfstate');
-      if (!existsSync(unsaved)) {
+      const erroredStateFile = join(this.folder, 'errored.tfstate');
+      if (!existsSync(erroredStateFile)) {
         const advice = `Its progress is saved in ${this.state.name}. Fix the error above and run the command again.`;
         throw new ApplyError(`${errors}\n\nterraform apply failed. ${advice}`, progress.errors);
       }
       // This is the only copy of the new state, so it must leave the working folder.
-      const rescued = `${this.state.file}.errored`;
-      renameSync(unsaved, rescued);
+      const rescuedStateFile = `${this.state.file}.errored`;
+      renameSync(erroredStateFile, rescuedStateFile);
       throw new Error(
-        `${errors}\n\nTerraform could not save its state. Before you deploy again, run:\n${this.#pushCommand(rescued)}`,
+        `${errors}\n\nTerraform could not save its state. Before you deploy again, run:\n${this.#pushCommand(rescuedStateFile)}`,
         { cause },
       );
     }

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
 import { deriveTopology } from '../../config-file/index.ts';
 import { checkAppEngine, deleteOldVersions } from './app-engine.ts';
-import { findTerraformCredentials, TERRAFORM_LOGIN } from './credentials.ts';
-import type { Deployed, Deployer, Proposal, Target } from './deployer.ts';
+import { findTerraformCredentials, TERRAFORM_LOGIN_HINT } from './credentials.ts';
+import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';
 import { checkAccountQuota, findLeftovers, type Import } from './existing-resources.ts';
 import { GoogleProject } from './google-project.ts';
 import { findLosses, type Plan, summarize } from './plan.ts';
@@ -21,7 +21,7 @@ import { print } from './tool.ts';
 
 export const TERRAFORM: Deployer = {
   hasCredentials: () => findTerraformCredentials() !== undefined,
-  login: TERRAFORM_LOGIN,
+  login: TERRAFORM_LOGIN_HINT,
   propose,
   proposeRemoval,
 };
@@ -29,13 +29,13 @@ export const TERRAFORM: Deployer = {
 type RootModule = Readonly<{
   /** The folder of the Terraform modules. */
   modules: string;
-  config: Target['config'];
+  config: DeployTarget['config'];
   projectNumber: string;
   keepQueues?: readonly string[];
   imports?: readonly Import[];
 }>;
 
-async function propose(target: Target): Promise<Proposal> {
+async function propose(target: DeployTarget): Promise<Proposal> {
   const { config, offline } = target;
   const root = new TerraformRoot(join(target.folder, 'terraform'), locateState(config.path));
   await root.run(['version']);
@@ -72,7 +72,7 @@ async function propose(target: Target): Promise<Proposal> {
   }
   print(`\n${describeState(root.state, resources.length === 0 && !offline).join('\n')}`);
 
-  const apply = async (): Promise<Deployed> => {
+  const apply = async (): Promise<DeployResult> => {
     await applyWithinQuotas(plan, {
       apply: async (each) => root.apply(each),
       planRest: async () => {
@@ -82,7 +82,7 @@ async function propose(target: Target): Promise<Proposal> {
     });
     print(`\nThe Terraform state is in ${root.state.name}.`);
     if (google !== undefined) await cleanUpVersions(google, config);
-    return JSON.parse(await root.run(['output', '-json', 'deployed'])) as Deployed;
+    return JSON.parse(await root.run(['output', '-json', 'deployed'])) as DeployResult;
   };
   const minutes = estimateMinutes(plan);
   const notes = [
@@ -92,7 +92,7 @@ async function propose(target: Target): Promise<Proposal> {
   return { summary: summarize(plan), losses: findLosses(plan), details: root.details, notes, apply };
 }
 
-async function readProjectNumber(google: GoogleProject, config: Target['config']): Promise<string> {
+async function readProjectNumber(google: GoogleProject, config: DeployTarget['config']): Promise<string> {
   const number = (await google.get('cloudresourcemanager', `projects/${google.id}`))?.['projectNumber'];
   if (typeof number === 'string') return number;
   throw new Error(
@@ -111,9 +111,9 @@ async function listLocations(
 /** An app outlives `--destroy`, so `createApp` has no effect if the project has an app that is not in the state. */
 async function withoutExistingApp(
   google: GoogleProject,
-  config: Target['config'],
+  config: DeployTarget['config'],
   resources: readonly StateResource[],
-): Promise<Target['config']> {
+): Promise<DeployTarget['config']> {
   const isManaged = valuesOf(resources, 'google_app_engine_application', 'project').includes(google.id);
   if (!config.republisher.createApp || isManaged) return config;
   const createApp = (await google.get('appengine', `apps/${google.id}`)) === undefined;
@@ -121,7 +121,7 @@ async function withoutExistingApp(
 }
 
 /** The deployment works with its old versions too, so a failure here is only a warning. */
-async function cleanUpVersions(google: GoogleProject, config: Target['config']): Promise<void> {
+async function cleanUpVersions(google: GoogleProject, config: DeployTarget['config']): Promise<void> {
   if (deriveTopology(config).republisher === undefined || config.republisher.image !== undefined) return;
   try {
     const count = await deleteOldVersions(google, config.republisher.service);

@@ -10,7 +10,7 @@ export const print = (line: string): void => void process.stdout.write(`${line}\
 /** A path as the user would type it. */
 export const shortPath = (path: string): string => relative(process.cwd(), path);
 
-const INSTALL: Readonly<Record<string, string>> = {
+const INSTALL_HINTS: Readonly<Record<string, string>> = {
   terraform: 'Install Terraform 1.9 or later: https://developer.hashicorp.com/terraform/install',
   gcloud: 'Install it from https://cloud.google.com/sdk/docs/install',
   bash: 'Install bash 4.4 or later, or deploy with Terraform.',
@@ -35,9 +35,9 @@ export async function runTool(
   const child = spawn(command, args, { ...options, stdio: ['ignore', output, output] });
   if (onLine !== undefined && child.stdout !== null) createInterface(child.stdout).on('line', onLine);
   // Terraform needs time to save its state. The terminal sends it Ctrl-C directly, and a second signal would abort it.
-  const keepWaiting = () => {};
-  const forward = () => child.kill('SIGTERM');
-  process.on('SIGINT', keepWaiting).on('SIGTERM', forward);
+  const ignoreSigint = () => {};
+  const forwardSigterm = () => child.kill('SIGTERM');
+  process.on('SIGINT', ignoreSigint).on('SIGTERM', forwardSigterm);
   try {
     const [stdout, stderr] = await Promise.all([
       child.stdout === null || onLine !== undefined ? '' : text(child.stdout),
@@ -48,8 +48,8 @@ export async function runTool(
     throw new Error(`${command} ${args[0]} failed.\n${stderr.trim()}`.trim());
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause;
-    throw new Error(`${command} is not on the PATH. ${INSTALL[command] ?? ''}`, { cause });
+    throw new Error(`${command} is not on the PATH. ${INSTALL_HINTS[command] ?? ''}`, { cause });
   } finally {
-    process.off('SIGINT', keepWaiting).off('SIGTERM', forward);
+    process.off('SIGINT', ignoreSigint).off('SIGTERM', forwardSigterm);
   }
 }

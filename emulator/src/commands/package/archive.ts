@@ -5,15 +5,18 @@
 import { type Zippable, zipSync } from 'fflate';
 
 /** The earliest time that a zip can store. Zips store local time, so these fields are the same in every time zone. */
-const EPOCH = (): Date => new Date(1980, 0, 1, 0, 0, 0);
+const zipEpoch = (): Date => new Date(1980, 0, 1, 0, 0, 0);
 /** A regular Unix file that its owner can write and everyone can read. */
-const UNIX = 3;
-const MODE = 0o100644;
+const UNIX_OS_ID = 3;
+const FILE_MODE = 0o100644;
 
 export function archive(files: ReadonlyMap<string, Uint8Array>): Uint8Array {
   const entries: Zippable = {};
   for (const [name, content] of [...files].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-    entries[name] = [content, { level: 9, mtime: EPOCH(), os: UNIX, attrs: (MODE << 16) >>> 0 }];
+    entries[name] = [
+      content,
+      { level: 9, mtime: zipEpoch(), os: UNIX_OS_ID, attrs: (FILE_MODE << 16) >>> 0 },
+    ];
   }
   return zipSync(entries);
 }

@@ -4,7 +4,7 @@ import { archive } from './archive.ts';
 import { encodeJson, type Files, inFolder, sha256Of } from './files.ts';
 import { sbom, type SbomLock } from './sbom.ts';
 
-export type Packaged = Readonly<{
+export type PackagedDeployable = Readonly<{
   folder: string;
   zip: string;
   /** The path of the CycloneDX file. */
@@ -19,7 +19,7 @@ export function buildArtifacts(
   contents: Files,
   name: string,
   out: string,
-): Readonly<{ files: Files; packaged: Packaged }> {
+): Readonly<{ files: Files; packaged: PackagedDeployable }> {
   const zip = archive(contents);
   const sha256 = sha256Of(zip);
   const lock = JSON.parse(new TextDecoder().decode(contents.get('package-lock.json'))) as SbomLock;
@@ -35,5 +35,5 @@ export function buildArtifacts(
 }
 
 /** One line in the format of `sha256sum`, followed by the size. */
-export const describeZip = ({ sha256, zip, bytes }: Packaged): string =>
+export const describeZip = ({ sha256, zip, bytes }: PackagedDeployable): string =>
   `${sha256}  ${relative(process.cwd(), zip)}  ${Math.ceil(bytes / 1_024)} KB`;

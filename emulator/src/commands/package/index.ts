@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { assetPath, type DeployableName, loadDeployables } from '../../assets.ts';
 import { type Config, CONFIG_FILE, loadConfig } from '../../config-file/index.ts';
-import { buildArtifacts, describeZip, type Packaged } from './artifacts.ts';
+import { buildArtifacts, describeZip, type PackagedDeployable } from './artifacts.ts';
 import { type Files, inFolder, readFolder } from './files.ts';
 import { updateFolder } from './output-folder.ts';
 import { DEFINITIONS_FILE, packDefinitions } from './saga-definitions.ts';
@@ -19,7 +19,7 @@ type DeploymentOptions = Readonly<{
 }>;
 
 export type Deployment = Readonly<{
-  deployables: Readonly<Record<DeployableName, Packaged>>;
+  deployables: Readonly<Record<DeployableName, PackagedDeployable>>;
   /** The folder of the Terraform modules. */
   modules: string;
   /** The path of gcloud.sh. */
@@ -32,13 +32,15 @@ export async function writeDeployment(options: DeploymentOptions): Promise<Deplo
   if (statSync(out, { throwIfNoEntry: false })?.isDirectory() === false)
     throw new Error(`${out} is a file. Choose a folder.`);
   const definitions = await packSagas(sagas);
-  const texts = await loadDeployables([
+  const deployableFiles = await loadDeployables([
     ...(postgres ? ['--postgres'] : []),
     ...(mongodb ? ['--mongodb'] : []),
   ]);
   const build = (name: DeployableName, extra: Files = new Map()): ReturnType<typeof buildArtifacts> => {
-    const own = Object.entries(texts[name]).map(([path, text]) => [path, Buffer.from(text)] as const);
-    return buildArtifacts(new Map([...own, ...extra]), name, out);
+    const baseFiles = Object.entries(deployableFiles[name]).map(
+      ([path, text]) => [path, Buffer.from(text)] as const,
+    );
+    return buildArtifacts(new Map([...baseFiles, ...extra]), name, out);
   };
   const [functions, republisher, desk] = [
     build('functions', definitions),

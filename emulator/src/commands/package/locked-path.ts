@@ -4,9 +4,13 @@ export function lockedPath(
   from: string,
   name: string,
 ): string | undefined {
-  for (let place = from; ; place = place.slice(0, Math.max(place.lastIndexOf('/node_modules/'), 0))) {
-    const path = `${place === '' ? '' : `${place}/`}node_modules/${name}`;
+  for (
+    let directory = from;
+    ;
+    directory = directory.slice(0, Math.max(directory.lastIndexOf('/node_modules/'), 0))
+  ) {
+    const path = `${directory === '' ? '' : `${directory}/`}node_modules/${name}`;
     if (path in packages) return path;
-    if (place === '') return undefined;
+    if (directory === '') return undefined;
   }
 }

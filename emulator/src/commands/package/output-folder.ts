@@ -16,25 +16,27 @@ import {
 import { dirname, join, sep } from 'node:path';
 import { encodeJson, type Files, sha256Of } from './files.ts';
 
-const RECORD = '.pubsub-guarantees-files.json';
-const MAX_LISTED = 10;
+const RECORD_FILE = '.pubsub-guarantees-files.json';
+const MAX_LISTED_CONFLICTS = 10;
 
 /** `out` is absolute. Throws before it changes anything if a user's file would be overwritten. */
 export function updateFolder(out: string, files: Files): void {
-  const recorded = readRecord(out);
+  const recordedHashes = readRecord(out);
   const hashes = new Map([...files].map(([path, content]) => [path, sha256Of(content)]));
   const conflicts = [...hashes].flatMap(([path, hash]) => {
-    const found = inspect(join(out, path));
-    return found === 'absent' || found === hash || found === recorded.get(path) ? [] : [path];
+    const currentHash = hashOrKind(join(out, path));
+    return currentHash === 'absent' || currentHash === hash || currentHash === recordedHashes.get(path)
+      ? []
+      : [path];
   });
   if (conflicts.length > 0) throw new Error(describeConflicts(out, conflicts));
 
   writeFiles(out, files);
-  for (const [path, hash] of recorded) {
+  for (const [path, hash] of recordedHashes) {
     const file = join(out, path);
-    if (!files.has(path) && file.startsWith(join(out, sep)) && inspect(file) === hash) remove(file);
+    if (!files.has(path) && file.startsWith(join(out, sep)) && hashOrKind(file) === hash) remove(file);
   }
-  writeFiles(out, new Map([[RECORD, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]));
+  writeFiles(out, new Map([[RECORD_FILE, encodeJson(Object.fromEntries([...hashes].toSorted(byPath)))]]));
 }
 
 /** Overwrites each file atomically. The modes ignore the umask, because Google's builders read as another account. */
@@ -64,7 +66,7 @@ function remove(file: string): void {
 }
 
 /** Returns a file's hash, `absent`, or `other` for a folder, a link or a path that leads through a file. */
-function inspect(file: string): string {
+function hashOrKind(file: string): string {
   try {
     return lstatSync(file).isFile() ? sha256Of(readFileSync(file)) : 'other';
   } catch (error) {
@@ -78,18 +80,18 @@ function inspect(file: string): string {
 /** A missing or damaged record counts as empty, which protects every file. */
 function readRecord(out: string): ReadonlyMap<string, unknown> {
   try {
-    return new Map(Object.entries(JSON.parse(readFileSync(join(out, RECORD), 'utf8')) as object));
+    return new Map(Object.entries(JSON.parse(readFileSync(join(out, RECORD_FILE), 'utf8')) as object));
   } catch {
     return new Map();
   }
 }
 
 function describeConflicts(out: string, paths: readonly string[]): string {
-  const more = paths.length - MAX_LISTED;
+  const unlistedCount = paths.length - MAX_LISTED_CONFLICTS;
   return [
     `Nothing was written to ${out}, because these paths hold files that were edited or that this command did not write:`,
-    ...paths.slice(0, MAX_LISTED).map((path) => `  ${path}`),
-    ...(more > 0 ? [`  and ${more} more`] : []),
+    ...paths.slice(0, MAX_LISTED_CONFLICTS).map((path) => `  ${path}`),
+    ...(unlistedCount > 0 ? [`  and ${unlistedCount} more`] : []),
     'Move or delete them, or choose another folder.',
   ].join('\n');
 }

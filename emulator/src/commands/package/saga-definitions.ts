@@ -14,7 +14,8 @@ import { libraryFolder } from '../../assets.ts';
 export const DEFINITIONS_FILE = 'sagas.js';
 
 /** A bundled CommonJS package needs `require` for Node's own modules. */
-const REQUIRE = "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);";
+const REQUIRE_SHIM =
+  "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);";
 
 /**
  * `file` is absolute. The bundle runs in any folder, unless it is for functions.zip. Rejects with esbuild's own errors,
@@ -34,7 +35,7 @@ export async function packDefinitions(file: string, { forZip } = { forZip: false
     platform: 'node',
     // The oldest runtime that deployments use.
     target: 'node22',
-    banner: { js: REQUIRE },
+    banner: { js: REQUIRE_SHIM },
     minifyWhitespace: true,
     legalComments: 'none',
     charset: 'utf8',

@@ -11,7 +11,7 @@ export type SbomLock = Readonly<{
   packages: Readonly<Record<string, object>>;
 }>;
 
-type Locked = Readonly<{
+type LockEntry = Readonly<{
   version?: string;
   integrity?: string;
   license?: string;
@@ -22,9 +22,9 @@ type Locked = Readonly<{
 
 /** `sha256` is the archive's hash, in hexadecimal. */
 export function sbom(lock: SbomLock, sha256: string): object {
-  const packages = Object.entries(lock.packages as Readonly<Record<string, Locked>>);
+  const packages = Object.entries(lock.packages as Readonly<Record<string, LockEntry>>);
   const nameOf = (path: string): string => path.slice(path.lastIndexOf('node_modules/') + 13);
-  const refOf = (path: string): string => `${purl(nameOf(path), lock.packages[path] as Locked)}#${path}`;
+  const refOf = (path: string): string => `${purl(nameOf(path), lock.packages[path] as LockEntry)}#${path}`;
   const root = `pkg:npm/${lock.name}@${lock.version}`;
   return {
     bomFormat: 'CycloneDX',
@@ -57,22 +57,25 @@ export function sbom(lock: SbomLock, sha256: string): object {
       ref: path === '' ? root : refOf(path),
       dependsOn: Object.keys({ ...dependencies, ...optionalDependencies })
         .map((name) => lockedPath(lock.packages, path, name))
-        .filter((found) => found !== undefined)
+        .filter((resolvedPath) => resolvedPath !== undefined)
         .map(refOf)
         .toSorted(),
     })),
   };
 }
 
-const purl = (name: string, { version = '' }: Locked): string =>
+const purl = (name: string, { version = '' }: LockEntry): string =>
   `pkg:npm/${name.replace(/^@/, '%40')}@${version}`;
 
 /** npm writes hashes in base64, and CycloneDX in hexadecimal. */
 function hashesOf(integrity: string): readonly object[] {
   const names: Readonly<Record<string, string>> = { sha512: 'SHA-512', sha1: 'SHA-1' };
-  return integrity.split(' ').flatMap((one) => {
-    const at = one.indexOf('-');
-    const [algorithm, digest] = [one.slice(0, at), one.slice(at + 1)] as const;
+  return integrity.split(' ').flatMap((hashText) => {
+    const separatorIndex = hashText.indexOf('-');
+    const [algorithm, digest] = [
+      hashText.slice(0, separatorIndex),
+      hashText.slice(separatorIndex + 1),
+    ] as const;
     const alg = names[algorithm];
     return alg === undefined ? [] : [{ alg, content: Buffer.from(digest, 'base64').toString('hex') }];
   });

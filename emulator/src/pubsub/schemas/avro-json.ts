@@ -8,7 +8,7 @@
  */
 import type avsc from 'avsc';
 import { checkJsonDepth } from '../../input/index.js';
-import { type Json, firstOf, isObject } from './json.ts';
+import { type Json, findFirstViolation, isObject } from './json.ts';
 
 /** Returns undefined if the JSON is a valid value of the type. */
 export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined {
@@ -20,8 +20,8 @@ export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined
   } catch (error) {
     return `The message is not JSON: ${(error as Error).message}`;
   }
-  const found = violation(type, value);
-  if (found !== undefined) return found;
+  const firstViolation = findViolation(type, value);
+  if (firstViolation !== undefined) return firstViolation;
   try {
     type.fromString(text);
     return undefined;
@@ -33,24 +33,24 @@ export function jsonViolation(type: avsc.Type, data: Buffer): string | undefined
 /** avsc's type name for the custom 64-bit `long`. */
 const LONG = 'abstract:long';
 
-function violation(type: avsc.Type, value: unknown): string | undefined {
+function findViolation(type: avsc.Type, value: unknown): string | undefined {
   switch (type.typeName) {
     case 'record':
     case 'error':
       return isObject(value)
         ? recordViolation(type as avsc.types.RecordType, value)
-        : mismatch(value, 'object');
+        : typeMismatchMessage(value, 'object');
     case 'array': {
       const { itemsType } = type as avsc.types.ArrayType;
       return Array.isArray(value)
-        ? firstOf(value, (item) => violation(itemsType, item))
-        : mismatch(value, 'array');
+        ? findFirstViolation(value, (item) => findViolation(itemsType, item))
+        : typeMismatchMessage(value, 'array');
     }
     case 'map': {
       const { valuesType } = type as avsc.types.MapType;
       return isObject(value)
-        ? firstOf(Object.values(value), (item) => violation(valuesType, item))
-        : mismatch(value, 'object');
+        ? findFirstViolation(Object.values(value), (item) => findViolation(valuesType, item))
+        : typeMismatchMessage(value, 'object');
     }
     case 'union:wrapped':
       return unionViolation(type as avsc.types.WrappedUnionType, value);
@@ -58,39 +58,42 @@ function violation(type: avsc.Type, value: unknown): string | undefined {
       return enumViolation(type as avsc.types.EnumType, value);
     case 'int':
     case LONG:
-      return Number.isInteger(value) ? undefined : mismatch(value, 'number_integer');
+      return Number.isInteger(value) ? undefined : typeMismatchMessage(value, 'number_integer');
     case 'float':
     case 'double':
-      return typeof value === 'number' ? undefined : mismatch(value, 'number_float');
+      return typeof value === 'number' ? undefined : typeMismatchMessage(value, 'number_float');
     case 'boolean':
-      return typeof value === 'boolean' ? undefined : mismatch(value, 'boolean');
+      return typeof value === 'boolean' ? undefined : typeMismatchMessage(value, 'boolean');
     case 'null':
-      return value === null ? undefined : mismatch(value, 'null');
+      return value === null ? undefined : typeMismatchMessage(value, 'null');
     default:
-      return typeof value === 'string' ? undefined : mismatch(value, 'string');
+      return typeof value === 'string' ? undefined : typeMismatchMessage(value, 'string');
   }
 }
 
 const recordViolation = ({ fields }: avsc.types.RecordType, value: Json): string | undefined =>
-  firstOf(fields, ({ name, type }) =>
-    Object.hasOwn(value, name) ? violation(type, value[name]) : `Field was not found in JSON object: ${name}`,
+  findFirstViolation(fields, ({ name, type }) =>
+    Object.hasOwn(value, name)
+      ? findViolation(type, value[name])
+      : `Field was not found in JSON object: ${name}`,
   );
 
 function unionViolation(union: avsc.types.WrappedUnionType, value: unknown): string | undefined {
   const branches = union.types;
   if (value === null && branches.some(({ typeName }) => typeName === 'null')) return undefined;
-  const [name, ...others] = isObject(value) ? Object.keys(value) : [];
-  if (!isObject(value) || name === undefined || others.length > 0) return mismatch(value, 'object');
+  const [name, ...extraKeys] = isObject(value) ? Object.keys(value) : [];
+  if (!isObject(value) || name === undefined || extraKeys.length > 0)
+    return typeMismatchMessage(value, 'object');
   const branch = branches.find(({ branchName }) => branchName === name);
-  return branch === undefined ? `Union has no type ${name}` : violation(branch, value[name]);
+  return branch === undefined ? `Union has no type ${name}` : findViolation(branch, value[name]);
 }
 
 function enumViolation({ symbols, name = '' }: avsc.types.EnumType, value: unknown): string | undefined {
-  if (typeof value !== 'string') return mismatch(value, 'string');
+  if (typeof value !== 'string') return typeMismatchMessage(value, 'string');
   return symbols.includes(value) ? undefined : `Invalid enum index without default value: ${name}`;
 }
 
-const mismatch = (value: unknown, expected: string): string =>
+const typeMismatchMessage = (value: unknown, expected: string): string =>
   `JSON object with type ${kindOf(value)} does not match schema which expected ${expected}`;
 
 function kindOf(value: unknown): string {

@@ -8,45 +8,45 @@ import { checkJsonDepth } from '../../input/index.js';
 import { binaryViolation } from './avro-binary.ts';
 import { jsonViolation } from './avro-json.ts';
 import { isObject } from './json.ts';
-import type { Judge, Language } from './language.ts';
+import type { MessageValidator, SchemaLanguage } from './language.ts';
 
-export const avro: Language = {
-  parse(definition): Judge {
-    const type = typeOf(definition);
+export const avro: SchemaLanguage = {
+  parse(definition): MessageValidator {
+    const type = parseType(definition);
     return {
       violation: (encoding, data) =>
-        encoding === 'JSON' ? jsonViolation(type, data) : binaryViolation(load(), type, data),
+        encoding === 'JSON' ? jsonViolation(type, data) : binaryViolation(loadAvsc(), type, data),
     };
   },
   conflict(newer, older) {
-    const [next, previous] = [typeOf(newer), typeOf(older)];
-    return unreadable(next, previous) ?? unreadable(previous, next);
+    const [next, previous] = [parseType(newer), parseType(older)];
+    return findResolutionError(next, previous) ?? findResolutionError(previous, next);
   },
 };
 
 type Avsc = typeof avsc;
-type Loaded = Readonly<{ Type: Avsc['Type']; long: avsc.Type; string: avsc.Type }>;
+type LoadedAvsc = Readonly<{ Type: Avsc['Type']; long: avsc.Type; string: avsc.Type }>;
 
-let loaded: Loaded | undefined;
+let loaded: LoadedAvsc | undefined;
 
 /**
  * Loads `avsc` on first use, because loading it takes longer than starting a server and most servers have no schemas.
  */
-function load(): Loaded {
+function loadAvsc(): LoadedAvsc {
   if (loaded === undefined) {
     const { Type, types } = createRequire(import.meta.url)('avsc') as Avsc;
-    loaded = { Type, long: longOf(types), string: Type.forSchema('string') };
+    loaded = { Type, long: createLongType(types), string: Type.forSchema('string') };
   }
   return loaded;
 }
 
-function typeOf(definition: string): avsc.Type {
+function parseType(definition: string): avsc.Type {
   checkJsonDepth(definition, 'the schema');
   const schema = JSON.parse(definition) as unknown;
   if (typeof schema !== 'object' || schema === null || Array.isArray(schema)) {
     throw new Error('an Avro schema is a JSON object that defines one type');
   }
-  const { Type, long } = load();
+  const { Type, long } = loadAvsc();
   const options = { registry: { long }, wrapUnions: 'always', omitRecordMethods: true } as const;
   // The registry only replaces the bare name `long`. A long with a logical type is an object, so it needs this hook.
   const typeHook = (part: unknown) => (isObject(part) && part['type'] === 'long' ? long : undefined);
@@ -54,7 +54,7 @@ function typeOf(definition: string): avsc.Type {
 }
 
 /** A 64-bit long type. Without it, avsc rejects values that a JavaScript number cannot represent. */
-const longOf = ({ LongType }: Avsc['types']): avsc.Type =>
+const createLongType = ({ LongType }: Avsc['types']): avsc.Type =>
   LongType.__with({
     fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
     toBuffer(value: bigint) {
@@ -68,7 +68,7 @@ const longOf = ({ LongType }: Avsc['types']): avsc.Type =>
     compare: (a: bigint, b: bigint) => (a < b ? -1 : a > b ? 1 : 0),
   });
 
-function unreadable(reader: avsc.Type, writer: avsc.Type): string | undefined {
+function findResolutionError(reader: avsc.Type, writer: avsc.Type): string | undefined {
   try {
     reader.createResolver(writer);
     return undefined;

@@ -4,10 +4,13 @@ export type Json = Readonly<Record<string, unknown>>;
 export const isObject = (value: unknown): value is Json =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Returns the first result of `look` that is not undefined. */
-export function firstOf<T>(items: Iterable<T>, look: (item: T) => string | undefined): string | undefined {
+/** Returns the first result of `check` that is not undefined. */
+export function findFirstViolation<T>(
+  items: Iterable<T>,
+  check: (item: T) => string | undefined,
+): string | undefined {
   for (const item of items) {
-    const found = look(item);
+    const found = check(item);
     if (found !== undefined) return found;
   }
   return undefined;

@@ -5,14 +5,14 @@
 export type SchemaType = 'AVRO' | 'PROTOCOL_BUFFER';
 export type Encoding = 'JSON' | 'BINARY';
 
-export type Judge = Readonly<{
+export type MessageValidator = Readonly<{
   /** Returns undefined if the data matches the schema, or else a description of the mismatch. Never throws. */
   violation(encoding: Encoding, data: Buffer): string | undefined;
 }>;
 
-export type Language = Readonly<{
+export type SchemaLanguage = Readonly<{
   /** Throws an error that describes the problem if the definition is invalid. */
-  parse(definition: string): Judge;
+  parse(definition: string): MessageValidator;
   /**
    * Returns undefined if each definition can read the other's messages, or else a sentence that describes the conflict.
    * Both definitions must have passed `parse`.

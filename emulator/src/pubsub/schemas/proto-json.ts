@@ -5,7 +5,7 @@
  */
 import protobuf from 'protobufjs';
 import { checkJsonDepth } from '../../input/index.js';
-import { firstOf, isObject } from './json.ts';
+import { findFirstViolation, isObject } from './json.ts';
 
 export function jsonViolation(type: protobuf.Type, data: Buffer): string | undefined {
   let value: unknown;
@@ -18,10 +18,10 @@ export function jsonViolation(type: protobuf.Type, data: Buffer): string | undef
   return messageViolation(type, value, type.name);
 }
 
-function messageViolation(type: protobuf.Type, value: unknown, at: string): string | undefined {
-  if (!isObject(value)) return mismatch(at, 'an object');
+function messageViolation(type: protobuf.Type, value: unknown, fieldPath: string): string | undefined {
+  if (!isObject(value)) return typeMismatchMessage(fieldPath, 'an object');
   const seen = new Set<protobuf.Field>();
-  const choices = new Set<protobuf.OneOf>();
+  const seenOneofs = new Set<protobuf.OneOf>();
   for (const [name, item] of Object.entries(value)) {
     const field = type.fieldsArray.find((each) => namesOf(each).includes(name))?.resolve();
     if (field === undefined) return `${type.name} has no field ${name}`;
@@ -30,10 +30,10 @@ function messageViolation(type: protobuf.Type, value: unknown, at: string): stri
     if (item === null && field.required) return `${type.name} misses the required field ${field.name}`;
     if (item === null) continue;
     const { partOf } = field;
-    if (partOf && choices.has(partOf)) return `${type.name} has two fields of ${partOf.name}`;
-    if (partOf) choices.add(partOf);
-    const found = fieldViolation(field, item, `${at}.${name}`);
-    if (found !== undefined) return found;
+    if (partOf && seenOneofs.has(partOf)) return `${type.name} has two fields of ${partOf.name}`;
+    if (partOf) seenOneofs.add(partOf);
+    const violation = fieldViolation(field, item, `${fieldPath}.${name}`);
+    if (violation !== undefined) return violation;
   }
   const missing = type.fieldsArray.find((field) => field.required && !seen.has(field));
   return missing && `${type.name} misses the required field ${missing.name}`;
@@ -48,50 +48,54 @@ const namesOf = ({ name, options }: protobuf.Field): readonly unknown[] => [
   options?.['json_name'] ?? name.replace(/_+(.?)/g, (_, next: string) => next.toUpperCase()),
 ];
 
-function fieldViolation(field: protobuf.Field, value: unknown, at: string): string | undefined {
+function fieldViolation(field: protobuf.Field, value: unknown, fieldPath: string): string | undefined {
   if (field instanceof protobuf.MapField) {
-    if (!isObject(value)) return mismatch(at, 'an object');
-    return firstOf(Object.entries(value), ([key, item]) =>
+    if (!isObject(value)) return typeMismatchMessage(fieldPath, 'an object');
+    return findFirstViolation(Object.entries(value), ([key, item]) =>
       isKey(field.keyType, key)
-        ? valueViolation(field, item, `${at}.${key}`)
-        : mismatch(`${at}.${key}`, field.keyType),
+        ? valueViolation(field, item, `${fieldPath}.${key}`)
+        : typeMismatchMessage(`${fieldPath}.${key}`, field.keyType),
     );
   }
-  if (!field.repeated) return valueViolation(field, value, at);
+  if (!field.repeated) return valueViolation(field, value, fieldPath);
   return Array.isArray(value)
-    ? firstOf(value.entries(), ([index, item]) => valueViolation(field, item as unknown, `${at}[${index}]`))
-    : mismatch(at, 'an array');
+    ? findFirstViolation(value.entries(), ([index, item]) =>
+        valueViolation(field, item as unknown, `${fieldPath}[${index}]`),
+      )
+    : typeMismatchMessage(fieldPath, 'an array');
 }
 
 function valueViolation(
   { type, resolvedType }: protobuf.Field,
   value: unknown,
-  at: string,
+  fieldPath: string,
 ): string | undefined {
-  if (resolvedType instanceof protobuf.Type) return messageViolation(resolvedType, value, at);
+  if (resolvedType instanceof protobuf.Type) return messageViolation(resolvedType, value, fieldPath);
   if (resolvedType instanceof protobuf.Enum) {
     const { values } = resolvedType;
-    const known =
-      typeof value === 'string' ? Object.hasOwn(values, value) : isWhole(value, -(2n ** 31n), 2n ** 31n);
-    return known ? undefined : mismatch(at, `a value of ${resolvedType.name}`);
+    const isValidEnumValue =
+      typeof value === 'string'
+        ? Object.hasOwn(values, value)
+        : isIntegerInRange(value, -(2n ** 31n), 2n ** 31n);
+    return isValidEnumValue ? undefined : typeMismatchMessage(fieldPath, `a value of ${resolvedType.name}`);
   }
-  return isScalar(type, value) ? undefined : mismatch(at, type);
+  return isScalar(type, value) ? undefined : typeMismatchMessage(fieldPath, type);
 }
 
-const RANGES: Readonly<Record<string, readonly [min: bigint, above: bigint]>> = {
+const INTEGER_RANGES: Readonly<Record<string, readonly [min: bigint, above: bigint]>> = {
   ...ranges(['int32', 'sint32', 'sfixed32'], -(2n ** 31n), 2n ** 31n),
   ...ranges(['uint32', 'fixed32'], 0n, 2n ** 32n),
   ...ranges(['int64', 'sint64', 'sfixed64'], -(2n ** 63n), 2n ** 63n),
   ...ranges(['uint64', 'fixed64'], 0n, 2n ** 64n),
 };
 
-function ranges(types: readonly string[], min: bigint, above: bigint) {
-  return Object.fromEntries(types.map((type) => [type, [min, above] as const]));
+function ranges(types: readonly string[], min: bigint, maxExclusive: bigint) {
+  return Object.fromEntries(types.map((type) => [type, [min, maxExclusive] as const]));
 }
 
 function isScalar(type: string, value: unknown): boolean {
-  const range = RANGES[type];
-  if (range !== undefined) return isWhole(value, ...range);
+  const range = INTEGER_RANGES[type];
+  if (range !== undefined) return isIntegerInRange(value, ...range);
   if (type === 'float' || type === 'double') return isFloat(value);
   if (type === 'bool') return typeof value === 'boolean';
   if (typeof value !== 'string') return false;
@@ -99,11 +103,11 @@ function isScalar(type: string, value: unknown): boolean {
 }
 
 /** Whether the value is an integer from `min` (inclusive) to `above` (exclusive). */
-function isWhole(value: unknown, min: bigint, above: bigint): boolean {
+function isIntegerInRange(value: unknown, min: bigint, maxExclusive: bigint): boolean {
   const isDigits = typeof value === 'string' && /^-?\d+$/.test(value);
   if (!isDigits && !Number.isInteger(value)) return false;
-  const whole = BigInt(value as string | number);
-  return whole >= min && whole < above;
+  const integer = BigInt(value as string | number);
+  return integer >= min && integer < maxExclusive;
 }
 
 function isFloat(value: unknown): boolean {
@@ -117,4 +121,5 @@ function isKey(type: string, key: string): boolean {
   return type === 'string' || isScalar(type, key);
 }
 
-const mismatch = (at: string, expected: string): string => `${at} is not ${expected}`;
+const typeMismatchMessage = (fieldPath: string, expected: string): string =>
+  `${fieldPath} is not ${expected}`;

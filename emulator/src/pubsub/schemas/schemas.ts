@@ -5,10 +5,10 @@
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import { invalidArgument, notFound, StatusError } from '../../edge/status.ts';
-import { alreadyExists, assertName, refuseMissing } from '../names.ts';
+import { alreadyExists, assertName, throwMissingResource } from '../names.ts';
 import { timestamp, type Timestamp } from '../wire.ts';
 import { avro } from './avro.ts';
-import type { Judge, Language, SchemaType } from './language.ts';
+import type { MessageValidator, SchemaLanguage, SchemaType } from './language.ts';
 import { protocolBuffer } from './protocol-buffer.ts';
 
 /** google.pubsub.v1.Schema: one revision. */
@@ -20,19 +20,19 @@ export type Schema = Readonly<{
   revisionCreateTime: Timestamp;
 }>;
 
-export type Revision = Readonly<{ schema: Schema; judge: Judge }>;
+export type Revision = Readonly<{ schema: Schema; validator: MessageValidator }>;
 
 /** The schema fields in a request. */
-export type Definition = Readonly<{ type: string; definition: string }>;
+export type SchemaDefinition = Readonly<{ type: string; definition: string }>;
 
 export type Schemas = Readonly<{
   /** Throws INVALID_ARGUMENT for an invalid definition, and ALREADY_EXISTS if the name is in use. */
-  create(name: string, definition: Definition | null): Schema;
+  create(name: string, definition: SchemaDefinition | null): Schema;
   /**
    * Adds a revision. Throws INVALID_ARGUMENT if it is invalid or incompatible with any existing revision, and
    * RESOURCE_EXHAUSTED for a 21st revision.
    */
-  commit(name: string, definition: Definition | null): Schema;
+  commit(name: string, definition: SchemaDefinition | null): Schema;
   /** Adds a new revision that copies the given revision. */
   rollback(name: string, revisionId: string): Schema;
   /**
@@ -59,93 +59,98 @@ export type Schemas = Readonly<{
 const MAX_DEFINITION_BYTES = 300_000;
 export const MAX_REVISIONS = 20;
 
-const LANGUAGES: Readonly<Record<SchemaType, Language>> = { AVRO: avro, PROTOCOL_BUFFER: protocolBuffer };
+const LANGUAGES: Readonly<Record<SchemaType, SchemaLanguage>> = {
+  AVRO: avro,
+  PROTOCOL_BUFFER: protocolBuffer,
+};
 
 export function createSchemas(now: () => number): Schemas {
-  const held = new Map<string, { revisions: readonly Revision[] }>();
-  const holder = (name: string) => held.get(name) ?? refuseMissing('schemas', name);
+  const schemasByName = new Map<string, { revisions: readonly Revision[] }>();
+  const holder = (name: string) => schemasByName.get(name) ?? throwMissingResource('schemas', name);
   const find = (name: string): readonly Revision[] => holder(name).revisions;
   const put = (name: string, revisions: readonly Revision[]): void => {
-    const known = held.get(name);
-    if (known === undefined) held.set(name, { revisions });
-    else known.revisions = revisions;
+    const existing = schemasByName.get(name);
+    if (existing === undefined) schemasByName.set(name, { revisions });
+    else existing.revisions = revisions;
   };
   const add = (
     name: string,
-    before: readonly Revision[],
-    given: Readonly<{ type: SchemaType; definition: string }>,
+    existingRevisions: readonly Revision[],
+    input: Readonly<{ type: SchemaType; definition: string }>,
   ): Schema => {
-    if (before.length >= MAX_REVISIONS) {
+    if (existingRevisions.length >= MAX_REVISIONS) {
       throw new StatusError(status.RESOURCE_EXHAUSTED, 'Already at maximum number of schema revisions');
     }
-    const revisionId = freshId(before);
-    const revisionCreateTime = after(before.at(-1), timestamp(now()));
-    const schema = { name, ...given, revisionId, revisionCreateTime };
-    put(name, [...before, revisionOf(schema)]);
+    const revisionId = freshId(existingRevisions);
+    const revisionCreateTime = nextCreateTime(existingRevisions.at(-1), timestamp(now()));
+    const schema = { name, ...input, revisionId, revisionCreateTime };
+    put(name, [...existingRevisions, revisionOf(schema)]);
     return schema;
   };
   return {
     create(name, definition) {
       assertName('schemas', name);
-      const given = checked(definition);
-      if (held.has(name)) throw alreadyExists(name);
-      return add(name, [], given);
+      const input = validateDefinition(definition);
+      if (schemasByName.has(name)) throw alreadyExists(name);
+      return add(name, [], input);
     },
     commit(name, definition) {
-      const before = find(name);
-      const given = checked(definition);
-      assertCompatible(name, given, before);
-      return add(name, before, given);
+      const existingRevisions = find(name);
+      const input = validateDefinition(definition);
+      assertCompatible(name, input, existingRevisions);
+      return add(name, existingRevisions, input);
     },
     rollback(name, revisionId) {
-      const before = find(name);
-      const { type, definition } = withId(before, revisionId).schema;
-      return add(name, before, { type, definition });
+      const existingRevisions = find(name);
+      const { type, definition } = findRevision(existingRevisions, revisionId).schema;
+      return add(name, existingRevisions, { type, definition });
     },
     get(reference) {
-      const [name, revisionId] = split(reference);
+      const [name, revisionId] = splitReference(reference);
       const revisions = find(name);
-      return revisionId === undefined ? latest(revisions) : withId(revisions, revisionId);
+      return revisionId === undefined ? latest(revisions) : findRevision(revisions, revisionId);
     },
     revisions: find,
-    find: (name) => held.get(name)?.revisions,
+    find: (name) => schemasByName.get(name)?.revisions,
     holder,
     remove(name) {
       find(name);
-      held.delete(name);
+      schemasByName.delete(name);
     },
     removeRevision(reference) {
-      const [name, revisionId] = split(reference);
+      const [name, revisionId] = splitReference(reference);
       if (revisionId === undefined) {
         throw invalidArgument(
           `The name has no revision ID: ${reference}. It must end with @ and a revision ID.`,
         );
       }
       const revisions = find(name);
-      const gone = withId(revisions, revisionId);
+      const removed = findRevision(revisions, revisionId);
       if (revisions.length === 1)
         throw invalidArgument('Cannot delete last revision. Please use DeleteSchema.');
       put(
         name,
-        revisions.filter((each) => each !== gone),
+        revisions.filter((each) => each !== removed),
       );
-      return gone.schema;
+      return removed.schema;
     },
-    names: () => held.keys(),
+    names: () => schemasByName.keys(),
     restore: put,
-    clear: () => held.clear(),
+    clear: () => schemasByName.clear(),
   };
 }
 
 /** Compiles the schema's validator. Throws INVALID_ARGUMENT if the definition cannot be parsed. */
 export const revisionOf = (schema: Schema): Revision => ({
   schema,
-  judge: judgeOf(schema.type, schema.definition),
+  validator: compileValidator(schema.type, schema.definition),
 });
 
 /** Throws INVALID_ARGUMENT if the definition is invalid or too large. */
-export function checked(given: Definition | null): Readonly<{ type: SchemaType; definition: string }> {
-  const { type = '', definition = '' } = given ?? {};
+export function validateDefinition(
+  input: SchemaDefinition | null,
+): Readonly<{ type: SchemaType; definition: string }> {
+  const { type = '', definition = '' } = input ?? {};
   if (type !== 'AVRO' && type !== 'PROTOCOL_BUFFER') throw invalidArgument('Invalid schema type');
   const bytes = Buffer.byteLength(definition);
   if (bytes > MAX_DEFINITION_BYTES) {
@@ -153,16 +158,16 @@ export function checked(given: Definition | null): Readonly<{ type: SchemaType; 
       `Invalid schema definition: The schema is too large. The size is ${bytes} bytes, but the maximum allowed is ${MAX_DEFINITION_BYTES}.`,
     );
   }
-  judgeOf(type, definition);
+  compileValidator(type, definition);
   return { type, definition };
 }
 
-function judgeOf(type: SchemaType, definition: string): Judge {
+function compileValidator(type: SchemaType, definition: string): MessageValidator {
   try {
     return LANGUAGES[type].parse(definition);
   } catch (error) {
-    const why = (error as Error).message.replace(/\s+/g, ' ');
-    throw invalidArgument(`Invalid schema definition: Could not parse schema. (${why})`);
+    const reason = (error as Error).message.replace(/\s+/g, ' ');
+    throw invalidArgument(`Invalid schema definition: Could not parse schema. (${reason})`);
   }
 }
 
@@ -173,23 +178,23 @@ function judgeOf(type: SchemaType, definition: string): Judge {
 function assertCompatible(
   name: string,
   { type, definition }: Readonly<{ type: SchemaType; definition: string }>,
-  before: readonly Revision[],
+  existingRevisions: readonly Revision[],
 ): void {
   // Check the latest revision first, because the author most likely based the change on it.
-  for (const { schema } of before.toReversed()) {
-    const why =
+  for (const { schema } of existingRevisions.toReversed()) {
+    const reason =
       type === schema.type
         ? LANGUAGES[type].conflict(definition, schema.definition)
         : `A revision of type ${type} cannot follow one of type ${schema.type}.`;
-    if (why !== undefined) {
+    if (reason !== undefined) {
       throw invalidArgument(
-        `Compatibility checking failed to commit a schema revision for ${name}. Revision is incompatible with previous revision: ${schema.revisionId}. ${why}`,
+        `Compatibility checking failed to commit a schema revision for ${name}. Revision is incompatible with previous revision: ${schema.revisionId}. ${reason}`,
       );
     }
   }
 }
 
-function split(reference: string): readonly [name: string, revisionId: string | undefined] {
+function splitReference(reference: string): readonly [name: string, revisionId: string | undefined] {
   const [name = '', ...rest] = reference.split('@');
   return [name, rest.length === 0 ? undefined : rest.join('@')];
 }
@@ -200,20 +205,20 @@ function latest(revisions: readonly Revision[]): Revision {
   return last;
 }
 
-function withId(revisions: readonly Revision[], revisionId: string): Revision {
+function findRevision(revisions: readonly Revision[], revisionId: string): Revision {
   const found = revisions.find(({ schema }) => schema.revisionId === revisionId);
   if (found === undefined) throw notFound(`Resource not found (resource=${revisionId}).`);
   return found;
 }
 
 /** Returns a creation time later than the last revision's, even if the clock is stopped. */
-function after(last: Revision | undefined, time: Timestamp): Timestamp {
-  const before = last?.schema.revisionCreateTime;
-  if (before === undefined || timeKey(before) < timeKey(time)) return time;
-  const nanos = before.nanos + 1_000;
+function nextCreateTime(last: Revision | undefined, time: Timestamp): Timestamp {
+  const previousTime = last?.schema.revisionCreateTime;
+  if (previousTime === undefined || timeKey(previousTime) < timeKey(time)) return time;
+  const nanos = previousTime.nanos + 1_000;
   return nanos < 1e9
-    ? { seconds: before.seconds, nanos }
-    : { seconds: String(BigInt(before.seconds) + 1n), nanos: nanos - 1e9 };
+    ? { seconds: previousTime.seconds, nanos }
+    : { seconds: String(BigInt(previousTime.seconds) + 1n), nanos: nanos - 1e9 };
 }
 
 /** Returns a string that sorts in time order. */
@@ -221,7 +226,7 @@ export const timeKey = ({ seconds, nanos }: Timestamp): string =>
   `${seconds.padStart(12, '0')}.${String(nanos).padStart(9, '0')}`;
 
 /** Generates an unused revision ID of eight hexadecimal digits, as the service does. */
-function freshId(before: readonly Revision[]): string {
+function freshId(existingRevisions: readonly Revision[]): string {
   const id = randomBytes(4).toString('hex');
-  return before.some(({ schema }) => schema.revisionId === id) ? freshId(before) : id;
+  return existingRevisions.some(({ schema }) => schema.revisionId === id) ? freshId(existingRevisions) : id;
 }

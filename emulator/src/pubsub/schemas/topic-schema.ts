@@ -16,10 +16,10 @@ export const DELETED_REVISION = '_deleted-schema-revision_';
 
 const DOMAIN = 'pubsub.googleapis.com';
 
-/** Throws INVALID_ARGUMENT for malformed settings. `assertThere` checks that the schema exists. */
-export function schemaSettings(given: SchemaSettings | null): SchemaSettings | null {
-  if (given === null) return null;
-  const { schema, encoding, firstRevisionId, lastRevisionId } = given;
+/** Throws INVALID_ARGUMENT for malformed settings. `assertSchemaExists` checks that the schema exists. */
+export function parseSchemaSettings(requested: SchemaSettings | null): SchemaSettings | null {
+  if (requested === null) return null;
+  const { schema, encoding, firstRevisionId, lastRevisionId } = requested;
   if (schema === '') throw invalidArgument('No schema name provided');
   if (schema !== DELETED_SCHEMA) assertName('schemas', schema);
   if (!isEncoding(encoding)) throw invalidArgument('Invalid schema encoding provided');
@@ -29,7 +29,7 @@ export function schemaSettings(given: SchemaSettings | null): SchemaSettings | n
 /**
  * Throws NOT_FOUND for a missing schema or revision, and INVALID_ARGUMENT if the last revision is older than the first.
  */
-export function assertThere(
+export function assertSchemaExists(
   schemas: Pick<Schemas, 'find'>,
   settings: SchemaSettings | null | undefined,
 ): void {
@@ -51,7 +51,7 @@ export function assertThere(
  * revision (https://cloud.google.com/pubsub/docs/associate-schema-topic). Throws INVALID_ARGUMENT if a message matches
  * no revision, and NOT_FOUND if the schema was deleted.
  */
-export function stamped(
+export function validateAndAnnotate(
   schemas: Pick<Schemas, 'find'>,
   settings: SchemaSettings | null | undefined,
   messages: readonly PubsubMessage[],
@@ -60,9 +60,9 @@ export function stamped(
   const revisions = schemas.find(settings.schema);
   if (revisions === undefined) throw notFound('Schema associated with topic deleted.');
   const encoding = settings.encoding as Encoding;
-  const allowed = within(revisions, settings).toReversed();
+  const allowed = allowedRevisions(revisions, settings).toReversed();
   return messages.map((message) => {
-    const { revisionId } = fitting(settings.schema, allowed, encoding, message.data).schema;
+    const { revisionId } = findMatchingRevision(settings.schema, allowed, encoding, message.data).schema;
     const attributes = {
       ...message.attributes,
       googclient_schemaencoding: encoding,
@@ -74,46 +74,58 @@ export function stamped(
 }
 
 /** Throws INVALID_ARGUMENT if the data does not match this revision. */
-export function assertFits({ schema, judge }: Revision, encoding: string, data: Buffer): void {
+export function assertMatchesRevision(
+  { schema, validator: judge }: Revision,
+  encoding: string,
+  data: Buffer,
+): void {
   if (!isEncoding(encoding)) throw invalidArgument('No encoding provided.');
-  const why = judge.violation(encoding, data);
-  if (why !== undefined) throw refusal(encoding, schema.type, why);
+  const violation = judge.violation(encoding, data);
+  if (violation !== undefined) throw validationError(encoding, schema.type, violation);
 }
 
 /**
  * Returns the settings with one field updated, for mask paths such as `schema_settings.first_revision_id`. `field` is
  * in camel case. Returns undefined for an unknown field.
  */
-export function changedSettings(
+export function updateSettingsField(
   current: SchemaSettings | null | undefined,
-  given: SchemaSettings | null | undefined,
+  requested: SchemaSettings | null | undefined,
   field: string,
 ): SchemaSettings | null | undefined {
-  const fields = { ...NONE, ...current };
-  if (!Object.hasOwn(NONE, field)) return undefined;
-  return schemaSettings({ ...fields, [field]: { ...NONE, ...given }[field as keyof SchemaSettings] });
+  const fields = { ...EMPTY_SETTINGS, ...current };
+  if (!Object.hasOwn(EMPTY_SETTINGS, field)) return undefined;
+  return parseSchemaSettings({
+    ...fields,
+    [field]: { ...EMPTY_SETTINGS, ...requested }[field as keyof SchemaSettings],
+  });
 }
 
-const NONE: SchemaSettings = { schema: '', encoding: '', firstRevisionId: '', lastRevisionId: '' };
+const EMPTY_SETTINGS: SchemaSettings = { schema: '', encoding: '', firstRevisionId: '', lastRevisionId: '' };
 
-function fitting(name: string, allowed: readonly Revision[], encoding: Encoding, data: Buffer): Revision {
-  let checked = 'No revision of the schema is within the range of the topic';
+function findMatchingRevision(
+  name: string,
+  allowed: readonly Revision[],
+  encoding: Encoding,
+  data: Buffer,
+): Revision {
+  let lastFailure = 'No revision of the schema is within the range of the topic';
   let type: SchemaType = 'AVRO';
   for (const revision of allowed) {
-    const why = revision.judge.violation(encoding, data);
-    if (why === undefined) return revision;
+    const violation = revision.validator.violation(encoding, data);
+    if (violation === undefined) return revision;
     ({ type } = revision.schema);
-    checked = `last checked revision: revision_id=${revision.schema.revisionId} failed with status: ${why}`;
+    lastFailure = `last checked revision: revision_id=${revision.schema.revisionId} failed with status: ${violation}`;
   }
-  throw refusal(
+  throw validationError(
     encoding,
     type,
-    `Could not validate message with any schema revision for schema: ${name}, ${checked}`,
+    `Could not validate message with any schema revision for schema: ${name}, ${lastFailure}`,
   );
 }
 
 /** Uses the service's wording: https://github.com/googleapis/google-cloud-go/issues/8179 */
-function refusal(encoding: Encoding, type: SchemaType, revisionInfo: string): Error {
+function validationError(encoding: Encoding, type: SchemaType, revisionInfo: string): Error {
   return new DetailedError(
     status.INVALID_ARGUMENT,
     'Invalid data in message: Message failed schema validation.',
@@ -129,7 +141,7 @@ function refusal(encoding: Encoding, type: SchemaType, revisionInfo: string): Er
 /**
  * Returns the revisions that the settings allow, oldest first. Returns none if the first or last revision was deleted.
  */
-function within(
+function allowedRevisions(
   revisions: readonly Revision[],
   { firstRevisionId, lastRevisionId }: SchemaSettings,
 ): readonly Revision[] {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { newStream, patchOf } from '../../fixtures/stream-samples.ts';
-import { freshStream, type StreamFields } from '../../order/stream-state.ts';
+import { newStreamState, type StreamFields } from '../../order/stream-state.ts';
 import type {
   ListedState,
   StreamAdmin,
@@ -11,7 +11,7 @@ import type {
   StreamStore,
 } from '../../order/stream-store.ts';
 
-const FRESH = freshStream(1);
+const FRESH = newStreamState(1);
 
 export function listContract(store: () => StreamStore & StreamAdmin): void {
   const create = (ref: StreamRef, fields: StreamFields): Promise<string | undefined> =>

@@ -8,12 +8,12 @@ import type { Message } from '../../core/message.ts';
 import { decodeMessage, encodeMessage } from '../../core/stored-message.ts';
 import { listContract } from './list.ts';
 import { heldAs, newStream, patchOf } from '../../fixtures/stream-samples.ts';
-import { freshStream, type StreamFields, type StreamState } from '../../order/stream-state.ts';
+import { newStreamState, type StreamFields, type StreamState } from '../../order/stream-state.ts';
 import type { HeldMessage, StreamAdmin, StreamRef, StreamStore } from '../../order/stream-store.ts';
 
 export type OpenedStreams = Readonly<{ store: StreamStore & StreamAdmin; close(): Promise<void> }>;
 
-const FRESH = freshStream(1);
+const FRESH = newStreamState(1);
 const LEASE = { owner: 'me', lengthMs: 5_000, to: 1 };
 
 export function streamStoreContract(name: string, open: () => Promise<OpenedStreams>): void {
@@ -87,7 +87,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
 
     test('the first commit of a stream writes its base state together with the patch', async () => {
       const ref = newStream();
-      const base = { ...freshStream(40), epoch: 'e', skipped: [{ from: 1, to: 39 }], opening: 50 };
+      const base = { ...newStreamState(40), epoch: 'e', skipped: [{ from: 1, to: 39 }], opening: 50 };
       await commit(ref, undefined, { attempts: 1 }, {}, base);
       const { commit: _, ...found } = (await stateOf(ref)) ?? FRESH;
       const { commit: __, ...wanted } = { ...base, attempts: 1 };

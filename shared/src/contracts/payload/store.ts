@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { hashOf } from '../../core/hash.ts';
 import {
   GRACE_MS,
-  KEEP_MS,
+  PAYLOAD_KEEP_MS,
   type PayloadRef,
   type PayloadStore,
   REPEAT_MARGIN_MS,
@@ -107,7 +107,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       subject.pass(GRACE_MS / 2 + 1);
       assert.ok((await store.sweep({ signal })).done > 0);
       assert.equal(await subject.storedBytes(), kept - 1_000_000);
-      subject.pass(KEEP_MS - 2 * DAY_MS);
+      subject.pass(PAYLOAD_KEEP_MS - 2 * DAY_MS);
       await store.sweep({ signal });
       await assert.rejects(store.get(ref), code('PAYLOAD_DONE'));
       subject.pass(2 * DAY_MS);
@@ -120,7 +120,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
     test('a payload that is put again after done is readable, whether or not it was swept', async () => {
       const [owner, content] = [randomUUID(), bytesOf(1_000_000)];
       // The negative value simulates a process whose clock is behind. The done mark must decide, not the time.
-      for (const pause of [-2_000, 0, GRACE_MS + 1, KEEP_MS + GRACE_MS + 1]) {
+      for (const pause of [-2_000, 0, GRACE_MS + 1, PAYLOAD_KEEP_MS + GRACE_MS + 1]) {
         const ref = await put(content, 0, owner);
         assert.ok(content.equals(await store.get(ref)), `after ${pause} ms`);
         await store.done(ref);
@@ -134,7 +134,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
     test('the sweep keeps a payload while it is needed, and deletes it after it expires unread', async () => {
       const near = await put(bytesOf(1_000));
       const far = await put(bytesOf(1_001), 3_650 * DAY_MS);
-      subject.pass(KEEP_MS - 1);
+      subject.pass(PAYLOAD_KEEP_MS - 1);
       await store.sweep({ signal });
       assert.equal((await store.get(near)).length, 1_000);
       subject.pass(REPEAT_MARGIN_MS + 2);
@@ -154,7 +154,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       const [owner, content] = [randomUUID(), bytesOf(1_000)];
       const ref = await put(content, 0, owner);
       await put(content, 100 * DAY_MS, owner);
-      subject.pass(100 * DAY_MS + KEEP_MS - 1);
+      subject.pass(100 * DAY_MS + PAYLOAD_KEEP_MS - 1);
       await store.sweep({ signal });
       assert.ok(content.equals(await store.get(ref)));
     });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import type { InboxStore } from '../../dedup/inbox/store.ts';
-import { asCommitted, type Instance, type SagaRef } from '../../sagas/instance.ts';
+import { withCommitTime, type Instance, type SagaRef } from '../../sagas/instance.ts';
 import type { SagaQuery, SagaStore } from '../../sagas/saga-store.ts';
 import { anEnded, anInstance, inTransaction } from '../../fixtures/saga-samples.ts';
 
@@ -72,7 +72,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       const { instance: found, nowMs } = await store.read(instance.ref);
       const sentAtMs = found?.steps['a.b']?.sentAtMs;
       assert.ok(typeof sentAtMs === 'number' && sentAtMs >= before && sentAtMs <= nowMs, `${sentAtMs}`);
-      assert.deepEqual(found, asCommitted(instance, sentAtMs));
+      assert.deepEqual(found, withCommitTime(instance, sentAtMs));
     });
 
     test('replacing an instance removes all of its old fields', async () => {

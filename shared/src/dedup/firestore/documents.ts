@@ -6,9 +6,9 @@
 import type { CollectionReference, DocumentData, Timestamp } from '@google-cloud/firestore';
 import type { Clock } from '../../core/clock.ts';
 import type { ClaimRequest } from '../claim-store.ts';
-import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, Written } from '../document-claims.ts';
-import { isWriteRefused, unavailable } from '../../firestore/errors.ts';
-import { at, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
+import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, WriteResult } from '../document-claims.ts';
+import { isWriteRejected, unavailable } from '../../firestore/errors.ts';
+import { versionPrecondition, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { documentTurns } from '../../firestore/turns.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
@@ -16,7 +16,7 @@ import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 /** Format of the documents. */
 const VERSION = 1;
 /** Added to the retention in `expiresAt`, in case this process's clock is behind. */
-export const GARBAGE_MARGIN_MS = 86_400_000;
+export const TTL_MARGIN_MS = 86_400_000;
 /** A write cannot be later than the read that returns it. The margin allows for servers that round. */
 const FUTURE_MARGIN_MS = 60_000;
 
@@ -27,24 +27,24 @@ export const completionOf = (sdk: FirestoreSdk, request: ClaimRequest, clock: Cl
 /** Create one per process, so that its deliveries share requests. */
 export function firestoreDocuments(collection: CollectionReference, clock: Clock): ClaimDocuments {
   const sdk = sdkOf(collection.firestore);
-  const turns = documentTurns(collection);
+  const batchedDocuments = documentTurns(collection);
   return {
     async create(key, write) {
-      return attempt(() => turns.create(key, fieldsOf(sdk, write, clock)));
+      return tryWrite(() => batchedDocuments.create(key, fieldsOf(sdk, write, clock)));
     },
     async update(key, revision, write) {
       // A claim replaces whatever a completed record held.
-      const cleared = write.kind === 'claim' ? { doneAt: sdk.FieldValue.delete() } : {};
-      const fields = { ...fieldsOf(sdk, write, clock), ...cleared };
-      return attempt(() => turns.update(key, fields, at(sdk, revision)));
+      const clearedFields = write.kind === 'claim' ? { doneAt: sdk.FieldValue.delete() } : {};
+      const fields = { ...fieldsOf(sdk, write, clock), ...clearedFields };
+      return tryWrite(() => batchedDocuments.update(key, fields, versionPrecondition(sdk, revision)));
     },
     async remove(key, revision) {
-      const removed = await attempt(() => collection.doc(key).delete(at(sdk, revision)));
+      const removed = await tryWrite(() => collection.doc(key).delete(versionPrecondition(sdk, revision)));
       return removed.kind === 'written' ? 'removed' : 'refused';
     },
     async read(key) {
       try {
-        const snapshot = await turns.get(key);
+        const snapshot = await batchedDocuments.get(key);
         const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
         if (data === undefined || updateTime === undefined) return { kind: 'absent' };
         return parse(data, toVersion(updateTime), readTime.toMillis());
@@ -57,11 +57,11 @@ export function firestoreDocuments(collection: CollectionReference, clock: Clock
   };
 }
 
-export async function attempt(write: () => Promise<{ writeTime: Timestamp }>): Promise<Written> {
+export async function tryWrite(write: () => Promise<{ writeTime: Timestamp }>): Promise<WriteResult> {
   try {
     return { kind: 'written', revision: toVersion((await write()).writeTime) };
   } catch (error) {
-    if (isWriteRefused(error)) return { kind: 'refused' };
+    if (isWriteRejected(error)) return { kind: 'refused' };
     throw unavailable(error);
   }
 }
@@ -79,7 +79,7 @@ function fieldsOf(sdk: FirestoreSdk, write: ClaimWrite, clock: Clock): DocumentD
     leaseMs,
     nonce: 0,
     [isDone ? 'doneAt' : 'claimedAt']: sdk.FieldValue.serverTimestamp(),
-    expiresAt: timestampAt(sdk, clock.now() + retentionMs + GARBAGE_MARGIN_MS),
+    expiresAt: timestampAt(sdk, clock.now() + retentionMs + TTL_MARGIN_MS),
   };
 }
 
@@ -91,11 +91,11 @@ function parse(data: DocumentData, revision: string, readAtMs: number): FoundCla
   const { state, owner, fingerprint, messageId, leaseMs, nonce } = data;
   if (state !== 'claimed' && state !== 'done') return unrecognised(`state ${String(state)}`);
   const since: unknown = state === 'done' ? data['doneAt'] : data['claimedAt'];
-  const isWhole =
+  const hasValidFields =
     [owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, nonce].every((field) => Number.isSafeInteger(field)) &&
     isTimestamp(since);
-  if (!isWhole) return unrecognised(`a field of the ${state} record is missing or of another type`);
+  if (!hasValidFields) return unrecognised(`a field of the ${state} record is missing or of another type`);
   const sinceMs = since.toMillis();
   // A future time would block the key until then.
   if (sinceMs > readAtMs + FUTURE_MARGIN_MS) return unrecognised(`a time in the future: ${since.seconds} s`);

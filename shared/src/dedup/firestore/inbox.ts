@@ -13,13 +13,13 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { documentInbox, type InboxDocuments } from '../inbox/documents.ts';
-import { at } from '../../firestore/timestamps.ts';
+import { versionPrecondition } from '../../firestore/timestamps.ts';
 import { completionOf, firestoreDocuments } from './documents.ts';
 import { transactionFailure } from '../../firestore/errors.ts';
 import type { InboxStore } from '../inbox/store.ts';
 import { firestoreOutbox } from '../../outbox/firestore/index.ts';
 import type { OutboxStore } from '../../outbox/outbox-store.ts';
-import { checkOptions, clock as aClock, durationFrom, port, text, whole } from '../../core/options.ts';
+import { checkOptions, clock as aClock, durationFrom, port, text, integer } from '../../core/options.ts';
 
 export type FirestoreInboxOptions = Readonly<{
   /** The collection for the message records, shared with `firestoreClaims`. Default: `pubsub-guarantees-claims`. */
@@ -40,7 +40,7 @@ export type FirestoreInboxOptions = Readonly<{
   clock?: Clock;
 }>;
 
-const LONGEST_TRANSACTION = '270s';
+const MAX_TRANSACTION_DURATION = '270s';
 
 /**
  * Creates an inbox store in Firestore. You own the client and must terminate it yourself. Throws ConfigError if an
@@ -61,8 +61,8 @@ export function firestoreInbox(
     collection: text,
     outbox: port(['writeSlot', 'claim'], 'an outbox store, for example firestoreOutbox(firestore)'),
     callTimeout: durationFrom('1ms'),
-    attemptTimeout: durationFrom('1ms', LONGEST_TRANSACTION),
-    maxAttempts: whole(1),
+    attemptTimeout: durationFrom('1ms', MAX_TRANSACTION_DURATION),
+    maxAttempts: integer(1),
     clock: aClock,
   });
   const sdk = sdkOf(firestore);
@@ -77,30 +77,30 @@ export function firestoreInbox(
     maxMessageBytes: outbox.maxMessageBytes,
     outbox,
     async transact(attempt) {
-      let thrown: unknown;
+      let attemptError: unknown;
       try {
         await firestore.runTransaction(
           async (transaction) => {
-            thrown = undefined;
+            attemptError = undefined;
             try {
               const { held, rows: written } = await attempt(transaction);
               const { key, owner, leaseMs } = held.request;
               transaction.update(
                 claims.doc(key),
                 completionOf(sdk, held.request, clock),
-                at(sdk, held.revision),
+                versionPrecondition(sdk, held.revision),
               );
               if (written.length > 0)
                 outbox.writeSlot(transaction, { rows: written, lease: { owner, leaseMs } });
             } catch (error) {
-              thrown = error;
+              attemptError = error;
               throw error;
             }
           },
           { maxAttempts },
         );
       } catch (error) {
-        throw error === thrown ? error : transactionFailure(error);
+        throw error === attemptError ? error : transactionFailure(error);
       }
     },
   };

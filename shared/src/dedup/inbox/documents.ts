@@ -14,10 +14,10 @@ import type { ClaimStatus, InboxStore } from './store.ts';
 export type InboxDocuments<Tx> = ClaimDocuments &
   Pick<InboxStore<Tx>, 'transactionMs' | 'maxMessageBytes' | 'outbox' | 'transact'>;
 
-const READING = 'the reading of outgoing messages';
+const READ_OPERATION = 'the reading of outgoing messages';
 
 /** How many conflicts a withdrawal tolerates. */
-const ROUNDS = 3;
+const MAX_CONFLICT_ROUNDS = 3;
 
 /** `timeoutMs` limits every operation except `transact`. */
 export function documentInbox<Tx>(
@@ -26,36 +26,37 @@ export function documentInbox<Tx>(
   timeoutMs: number,
 ): InboxStore<Tx> {
   const { transactionMs, maxMessageBytes, outbox } = documents;
-  const within = (what: string) => claimBudget(clock, timeoutMs, what);
+  const budgetFor = (operation: string) => claimBudget(clock, timeoutMs, operation);
   return {
     ...documentClaims(documents, clock, timeoutMs),
     transactionMs,
     maxMessageBytes,
     outbox: {
       ...outbox,
-      first: (prefix) => within(READING)(() => outbox.first(prefix)),
-      look: (id) => within(READING)(() => outbox.look(id)),
-      behind: (...asked) => within(READING)(() => outbox.behind(...asked)),
-      claim: (...asked) => within('the lease of outgoing messages')(() => outbox.claim(...asked)),
-      remove: (ids) => within('the removal of outgoing messages')(() => outbox.remove(ids)),
-      reschedule: (...asked) =>
-        within('the rescheduling of outgoing messages')(() => outbox.reschedule(...asked)),
+      first: (prefix) => budgetFor(READ_OPERATION)(() => outbox.first(prefix)),
+      look: (id) => budgetFor(READ_OPERATION)(() => outbox.look(id)),
+      behind: (...args) => budgetFor(READ_OPERATION)(() => outbox.behind(...args)),
+      claim: (...args) => budgetFor('the lease of outgoing messages')(() => outbox.claim(...args)),
+      remove: (ids) => budgetFor('the removal of outgoing messages')(() => outbox.remove(ids)),
+      reschedule: (...args) =>
+        budgetFor('the rescheduling of outgoing messages')(() => outbox.reschedule(...args)),
     },
     transact: (attempt, runningHandler) => documents.transact(attempt, runningHandler),
     look: async (held) =>
-      statusOf(await within('the reading of a claim')(() => documents.read(held.request.key)), held),
+      statusOf(await budgetFor('the reading of a claim')(() => documents.read(held.request.key)), held),
     async withdraw(held) {
-      const call = within('the withdrawal of a claim');
+      const withinBudget = budgetFor('the withdrawal of a claim');
       const { key } = held.request;
       let { revision } = held;
-      for (let round = 1; round <= ROUNDS; round += 1) {
-        const at = revision;
-        if ((await call(() => documents.remove(key, at))) === 'removed') return 'withdrawn';
-        const found = statusOf(await call(() => documents.read(key)), held);
+      for (let round = 1; round <= MAX_CONFLICT_ROUNDS; round += 1) {
+        const currentRevision = revision;
+        if ((await withinBudget(() => documents.remove(key, currentRevision))) === 'removed')
+          return 'withdrawn';
+        const found = statusOf(await withinBudget(() => documents.read(key)), held);
         if (found.kind !== 'held') return found.kind;
         ({ revision } = found.held);
       }
-      throw storeUnavailable(`Could not release the claim after ${ROUNDS} write conflicts.`);
+      throw storeUnavailable(`Could not release the claim after ${MAX_CONFLICT_ROUNDS} write conflicts.`);
     },
   };
 }

@@ -13,16 +13,22 @@ import type { Handler } from '../../core/handler.ts';
 import { type StartCheck, withTraits } from '../../core/traits.ts';
 import { LIMITS } from '../../core/message.ts';
 import { ack, type Outcome, retry } from '../../core/outcome.ts';
-import { publishUnordered, publishOwnGroup } from '../../outbox/unordered-rows.ts';
-import { portsOf } from '../../outbox/relay.ts';
+import { publishUnordered, publishGroupAfterCommit } from '../../outbox/unordered-rows.ts';
+import { createDrainPorts } from '../../outbox/relay.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import { measureClaims } from '../measured-claims.ts';
-import { claiming, type Received } from '../claiming.ts';
+import { claimingHandler, type ReceivedDelivery } from '../claiming.ts';
 import { type InboxHandler, runInTransaction, withdraw } from './run.ts';
 import type { InboxStore } from './store.ts';
 import { groupOf } from './outbox-rows.ts';
-import { checkStore, DEDUP_SHAPE, type DedupOptions, dedupSettings, leastTime } from '../settings.ts';
-import { callable, checkOptions, oneOf, publisher as aPublisher, text, whole } from '../../core/options.ts';
+import {
+  checkStore,
+  DEDUP_SHAPE,
+  type DedupOptions,
+  dedupSettings,
+  minimumHandlerTimeOf,
+} from '../settings.ts';
+import { callable, checkOptions, oneOf, publisher as aPublisher, text, integer } from '../../core/options.ts';
 
 export type InboxOptions = Omit<DedupOptions, 'onConflict' | 'onStoreUnavailable'> &
   Readonly<{
@@ -46,7 +52,7 @@ export type InboxOptions = Omit<DedupOptions, 'onConflict' | 'onStoreUnavailable
   }>;
 
 /** The first pause while another delivery is publishing the messages. Each further pause doubles. */
-const FIRST_PAUSE_MS = 500;
+const INITIAL_BACKOFF_MS = 500;
 
 /**
  * Wraps a handler so that its database writes commit exactly once per message. Use it instead of the `dedup` and
@@ -82,14 +88,14 @@ export function inbox<Tx>(
     onConflict: oneOf('deadLetter', 'ack'),
     onStoreUnavailable: oneOf('retry'),
     publisher: aPublisher,
-    maxBytes: whole(1),
+    maxBytes: integer(1),
     projectId: text,
   });
   const { clock = systemClock(), publisher, maxBytes = LIMITS.messageBytes, projectId } = options;
   const settings = dedupSettings(options);
-  const observed = { ...store, ...measureClaims(store, clock) };
+  const measuredStore = { ...store, ...measureClaims(store, clock) };
 
-  const unpublished = ({ context, message }: Received, failure: unknown): Outcome => {
+  const retryUnpublished = ({ context, message }: ReceivedDelivery, failure: unknown): Outcome => {
     context.log.error(
       "The handler's transaction committed, but some of its outgoing messages are not published yet.",
       {
@@ -105,78 +111,84 @@ export function inbox<Tx>(
    * Publishes the remaining committed messages once no other process has leased them. Each poll reads one row without
    * its content. Returns undefined if nothing remains.
    */
-  const publishLeft = async (
-    sink: Publisher,
+  const publishRemaining = async (
+    targetPublisher: Publisher,
     prefix: string,
-    received: Received,
+    received: ReceivedDelivery,
     owner?: string,
   ): Promise<Outcome | undefined> => {
     const { context, identity } = received;
     const { signal, log } = context;
-    const ports = portsOf(store.outbox, sink, { clock, log });
-    const latest = context.deadline - settings.minimumHandlerMs;
-    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latest);
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
+    const ports = createDrainPorts(store.outbox, targetPublisher, { clock, log });
+    const latestStartMs = context.deadline - settings.minimumHandlerMs;
+    const until = Math.min(clock.monotonic() + settings.waitBudgetMs, latestStartMs);
+    for (let delayMs = INITIAL_BACKOFF_MS; ; delayMs *= 2) {
       const first = await store.outbox.first(prefix);
       if (first === undefined) return undefined;
       if (first.isFailed)
-        return unpublished(
+        return retryUnpublished(
           received,
           `Outbox row ${first.id} failed permanently. Fix the cause, then run "outbox reopen".`,
         );
       const busyMs = owner === undefined ? first.freeMs - first.nowMs : 0;
       if (busyMs <= 0) {
-        const how = await publishUnordered(ports, first.id, {
+        const publishResult = await publishUnordered(ports, first.id, {
           signal,
           ...(owner !== undefined && { owner }),
         });
-        if (how === 'sent') continue;
-        if (how === 'failed') return unpublished(received, `Could not publish outbox row ${first.id}.`);
+        if (publishResult === 'sent') continue;
+        if (publishResult === 'failed')
+          return retryUnpublished(received, `Could not publish outbox row ${first.id}.`);
       }
-      const leftMs = until - clock.monotonic();
-      if (signal.aborted || leftMs <= 0) {
+      const remainingMs = until - clock.monotonic();
+      if (signal.aborted || remainingMs <= 0) {
         return retry(
           inProgressElsewhere(`The outgoing messages of ${identity.name} are still waiting to be published.`),
         );
       }
-      await sleep(clock, Math.min(busyMs > 0 ? busyMs : pauseMs, pauseMs, leftMs), signal);
+      await sleep(clock, Math.min(busyMs > 0 ? busyMs : delayMs, delayMs, remainingMs), signal);
     }
   };
 
   const build = (handler: InboxHandler<Tx>, check?: StartCheck): Handler => {
-    const run = runInTransaction(observed, handler, {
+    const run = runInTransaction(measuredStore, handler, {
       clock,
       settings,
       hasPublisher: publisher !== undefined,
       maxBytes,
       project: projectId,
     });
-    const claimed = claiming(observed, clock, settings, {
+    const claimHandler = claimingHandler(measuredStore, clock, settings, {
       async claimed(received, answer, sentAt) {
-        const stopped = check && (await check(received.message, received.context));
-        if (stopped !== undefined)
-          return withdraw(observed, answer.held, received.context).then(() => stopped);
-        const ran = await run(received, answer, sentAt);
-        if (ran.kind === 'rolledBack' || publisher === undefined) return ran.outcome;
+        const checkOutcome = check && (await check(received.message, received.context));
+        if (checkOutcome !== undefined)
+          return withdraw(measuredStore, answer.held, received.context).then(() => checkOutcome);
+        const runResult = await run(received, answer, sentAt);
+        if (runResult.kind === 'rolledBack' || publisher === undefined) return runResult.outcome;
         const { request } = answer.held;
-        if (ran.rows === undefined) {
+        if (runResult.rows === undefined) {
           // The commit's reply was lost. Its rows are in the store and leased to this owner.
-          const left = await publishLeft(publisher, `${groupOf(request)}.`, received, request.owner);
-          return left ?? ran.outcome;
+          const remainingOutcome = await publishRemaining(
+            publisher,
+            `${groupOf(request)}.`,
+            received,
+            request.owner,
+          );
+          return remainingOutcome ?? runResult.outcome;
         }
         const { log, signal } = received.context;
-        const ports = portsOf(store.outbox, publisher, { clock, log });
-        const failure = await publishOwnGroup(ports, ran.rows, signal);
-        return failure === undefined ? ran.outcome : unpublished(received, failure);
+        const ports = createDrainPorts(store.outbox, publisher, { clock, log });
+        const failure = await publishGroupAfterCommit(ports, runResult.rows, signal);
+        return failure === undefined ? runResult.outcome : retryUnpublished(received, failure);
       },
       async duplicate(received) {
         if (publisher === undefined) return ack('duplicate');
-        const left = await publishLeft(publisher, `${received.identity.key}.`, received);
-        return left ?? ack('duplicate');
+        const remainingOutcome = await publishRemaining(publisher, `${received.identity.key}.`, received);
+        return remainingOutcome ?? ack('duplicate');
       },
       unguarded: (_received, reason) => retry(new TransientError('UNRECOGNISED_CLAIM', reason)),
     });
-    return withTraits(claimed, { leastTime: leastTime(settings) });
+    return withTraits(claimHandler, { minimumTime: minimumHandlerTimeOf(settings) });
   };
 
   return (handler) => {

@@ -8,9 +8,9 @@ import { TransientError } from '../../core/errors.ts';
 import { documentInbox, type InboxDocuments } from './documents.ts';
 import type { Completion, InboxStore } from './store.ts';
 import { memoryRelayStore } from '../../outbox/memory/relay.ts';
-import { freshRows, type MemoryRow, memoryTable, type Table } from '../../outbox/memory/table.ts';
+import { newMemoryRows, type MemoryRow, memoryTable, type Table } from '../../outbox/memory/table.ts';
 import { MEMORY_PROJECT } from '../../outbox/memory/index.ts';
-import { SHARDS, someShards } from '../../core/shards.ts';
+import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import { memoryDocuments } from '../memory.ts';
 import {
   anything,
@@ -18,7 +18,7 @@ import {
   checkOptions,
   clock as aClock,
   durationFrom,
-  whole,
+  integer,
 } from '../../core/options.ts';
 
 /** A transaction of `memoryInbox`. It stores values by ID instead of documents. */
@@ -65,11 +65,11 @@ export type MemoryInboxDocuments = InboxDocuments<MemoryTransaction> &
   Pick<MemoryInbox, 'peek' | 'put' | 'rows'>;
 
 type Versioned = Readonly<{ value: unknown; version: number }>;
-type Ended = 'committed' | 'conflict' | 'refused';
+type CommitResult = 'committed' | 'conflict' | 'refused';
 
 const TIMEOUT_MS = 5_000;
 /** Firestore's client pauses for about as long before it tries a transaction again. */
-const PAUSE_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 /** The same limit as in Firestore, so that tests find oversized messages. */
 const MAX_MESSAGE_BYTES = 1_040_000;
 
@@ -87,10 +87,10 @@ export function memoryInbox(options: MemoryInboxOptions = {}): MemoryInbox {
   checkOptions<MemoryInboxOptions>(options, {
     clock: aClock,
     attemptTimeout: durationFrom('1ms'),
-    maxAttempts: whole(1),
+    maxAttempts: integer(1),
     network: callable,
     table: anything,
-    shards: someShards,
+    shards: shardCount,
   });
   const { clock = systemClock() } = options;
   const documents = memoryInboxDocuments({ ...options, clock });
@@ -106,7 +106,7 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
     maxAttempts = 5,
     network = (_request, send) => send(),
     table = memoryTable(),
-    shards = SHARDS,
+    shards = DEFAULT_SHARDS,
   } = options;
   const claims = memoryDocuments({ clock });
   const values = new Map<string, Versioned>();
@@ -118,14 +118,14 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
   };
 
   const begin = () => {
-    const seen = new Map<string, number>();
+    const readVersions = new Map<string, number>();
     const writes = new Map<string, unknown>();
     const transaction: MemoryTransaction = {
       async get(id) {
         if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
         return network('get', async () => {
           const found = values.get(id);
-          seen.set(id, found?.version ?? 0);
+          readVersions.set(id, found?.version ?? 0);
           return found?.value;
         });
       },
@@ -133,19 +133,23 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
       delete: (id) => void writes.set(id, undefined),
     };
     /** Synchronous, so nothing can run between the checks and the writes. */
-    const commit = ({ held: { request, revision }, rows: written }: Completion): Ended => {
+    const commit = ({ held: { request, revision }, rows: written }: Completion): CommitResult => {
       if (claims.revisionOf(request.key) !== revision) return 'refused';
-      for (const [id, at] of seen) if ((values.get(id)?.version ?? 0) !== at) return 'conflict';
+      for (const [id, readVersion] of readVersions)
+        if ((values.get(id)?.version ?? 0) !== readVersion) return 'conflict';
       void claims.update(request.key, revision, { kind: 'done', request });
       for (const [id, value] of writes) put(id, typeof value === 'function' ? value(clock.now()) : value);
       const lease = { owner: request.owner, untilMs: clock.now() + request.leaseMs };
-      for (const fresh of freshRows(written, clock.now(), lease)) table.put(`row/${fresh.row.id}`, fresh);
+      for (const newRow of newMemoryRows(written, clock.now(), lease))
+        table.put(`row/${newRow.row.id}`, newRow);
       return 'committed';
     };
     return { transaction, commit };
   };
 
-  const once = async (attempt: (transaction: MemoryTransaction) => Promise<Completion>): Promise<Ended> => {
+  const runAttempt = async (
+    attempt: (transaction: MemoryTransaction) => Promise<Completion>,
+  ): Promise<CommitResult> => {
     const { transaction, commit } = begin();
     const completion = await attempt(transaction);
     return network('commit', async () => commit(completion));
@@ -163,15 +167,15 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
       project: () => MEMORY_PROJECT,
     },
     async transact(attempt) {
-      for (let number = 1; ; number += 1) {
+      for (let attemptNumber = 1; ; attemptNumber += 1) {
         let failure: unknown = new TransientError(
           'TRANSACTION_CONTENTION',
           'The transaction conflicted with other writers on every attempt.',
         );
         try {
-          const ended = await once(attempt);
-          if (ended === 'committed') return;
-          if (ended === 'refused') {
+          const commitResult = await runAttempt(attempt);
+          if (commitResult === 'committed') return;
+          if (commitResult === 'refused') {
             failure = new TransientError('TRANSACTION_REFUSED', 'The claim changed before the commit.');
             throw failure;
           }
@@ -180,8 +184,8 @@ export function memoryInboxDocuments(options: MemoryInboxOptions = {}): MemoryIn
           if (!mayTryAgain) throw error;
           failure = error;
         }
-        if (number >= maxAttempts) throw failure;
-        await sleep(clock, PAUSE_MS);
+        if (attemptNumber >= maxAttempts) throw failure;
+        await sleep(clock, RETRY_DELAY_MS);
       }
     },
   };

@@ -7,7 +7,7 @@
  */
 import type { Clock, Moment } from '../../core/clock.ts';
 import { countsAsAttempt, leaseLost, textOf, TransientError } from '../../core/errors.ts';
-import { noOutcome } from '../../core/compose.ts';
+import { noOutcomeError } from '../../core/compose.ts';
 import type { Context } from '../../core/handler.ts';
 import type { Message } from '../../core/message.ts';
 import { ack, isOutcome, type Outcome, outcomeOf, retry } from '../../core/outcome.ts';
@@ -16,7 +16,7 @@ import { publishing } from '../../publish/publishing.ts';
 import { ATTR, count, record } from '../../telemetry/instruments.ts';
 import { outcomeAttributes } from '../../telemetry/spans.ts';
 import type { HeldClaim } from '../claim-store.ts';
-import type { Claimed, Received } from '../claiming.ts';
+import type { GrantedClaim, ReceivedDelivery } from '../claiming.ts';
 import { deadlineSignal } from '../../async/deadline-signal.ts';
 import type { Completion, InboxStore } from './store.ts';
 import { holdLease, type Lease } from '../lease.ts';
@@ -24,7 +24,7 @@ import { rowCollector } from './outbox-rows.ts';
 import { reasonNotToStart } from '../run-claimed.ts';
 import type { DedupSettings } from '../settings.ts';
 import { inTime, unlessAborted } from '../../async/time-limit.ts';
-import { withSilenceLimit } from './silence-limit.ts';
+import { withReplyTimeout } from './silence-limit.ts';
 
 /** The context of a handler in the inbox, with the transaction that also records its message as done. */
 export type InboxContext<Tx> = Context &
@@ -40,7 +40,7 @@ export type InboxContext<Tx> = Context &
 /** A handler whose writes commit together with the record of its message. */
 export type InboxHandler<Tx> = (message: Message, context: InboxContext<Tx>) => Promise<Outcome>;
 
-type Ran =
+type TransactionResult =
   | Readonly<{
       kind: 'committed';
       outcome: Outcome;
@@ -49,7 +49,11 @@ type Ran =
     }>
   | Readonly<{ kind: 'rolledBack'; outcome: Outcome }>;
 
-export type RunInTransaction = (received: Received, claimed: Claimed, sentAt: Moment) => Promise<Ran>;
+export type RunInTransaction = (
+  received: ReceivedDelivery,
+  claimed: GrantedClaim,
+  sentAt: Moment,
+) => Promise<TransactionResult>;
 
 export type InboxRunOptions = Readonly<{
   clock: Clock;
@@ -72,30 +76,30 @@ export function runInTransaction<Tx>(
   /** Runs the handler once and rethrows its error. */
   const run = async (
     transaction: Tx,
-    { message, context }: Received,
-    { held, fencingToken }: Claimed,
+    { message, context }: ReceivedDelivery,
+    { held, fencingToken }: GrantedClaim,
     lease: Lease,
     onCall: (call: Promise<unknown>) => void,
   ): Promise<Readonly<{ outcome: Outcome; rows: readonly Row[]; wanted: readonly (() => void)[] }>> => {
     const { transactionMs, maxMessageBytes } = store;
     const project = options.project ?? store.outbox.project();
     const collector = rowCollector(held.request, { ...options, maxMessageBytes, project });
-    const late = (): unknown =>
+    const createTimeoutError = (): unknown =>
       new TransientError(
         'TRANSACTION_TIMED_OUT',
         `The handler took longer than ${transactionMs} ms (attemptTimeout), so its transaction was rolled back.`,
       );
-    const guard = deadlineSignal(clock, lease.signal, clock.monotonic() + transactionMs, late);
+    const guard = deadlineSignal(clock, lease.signal, clock.monotonic() + transactionMs, createTimeoutError);
     const { signal } = guard;
     const inner = { ...context, signal, fencingToken };
-    const wanted: (() => void)[] = [];
-    const afterCommit = (call: () => void): void => void wanted.push(call);
+    const afterCommitCallbacks: (() => void)[] = [];
+    const afterCommit = (call: () => void): void => void afterCommitCallbacks.push(call);
     const work = publishing(collector, { maxBytes: options.maxBytes })(async () => {
       const outcome: unknown = await handler(message, { ...inner, transaction, afterCommit });
       if (isOutcome(outcome)) return outcome;
-      throw noOutcome(outcome, context.isLastTry === true);
+      throw noOutcomeError(outcome, context.isLastTry === true);
     });
-    const began = clock.monotonic();
+    const startMs = clock.monotonic();
     let outcome: Outcome | undefined;
     try {
       outcome = await unlessAborted(signal, () => {
@@ -104,44 +108,44 @@ export function runInTransaction<Tx>(
         return call;
       });
       signal.throwIfAborted();
-      return { outcome, rows: collector.rows, wanted };
+      return { outcome, rows: collector.rows, wanted: afterCommitCallbacks };
     } catch (error) {
       outcome = outcomeOf(error);
       throw error;
     } finally {
       guard.close();
-      if (outcome !== undefined) measure(context, clock.monotonic() - began, outcome, lease);
+      if (outcome !== undefined) measure(context, clock.monotonic() - startMs, outcome, lease);
     }
   };
 
   return async (received, claimed, sentAt) => {
     const { context } = received;
     let { held } = claimed;
-    const obstacle = reasonNotToStart(clock, sentAt, context, settings);
-    if (obstacle !== undefined) {
+    const startBlocker = reasonNotToStart(clock, sentAt, context, settings);
+    if (startBlocker !== undefined) {
       await withdraw(store, held, context);
-      const error = leaseLost(`The handler was not started: ${obstacle}.`);
+      const error = leaseLost(`The handler was not started: ${startBlocker}.`);
       return { kind: 'rolledBack', outcome: retry(error) };
     }
     const { deadline: deliveryDeadline, signal: parent, log } = context;
     const lease = holdLease(store, clock, { held, sentAt, deliveryDeadline, parent, log });
     let attempts = 0;
-    let isOver = false;
-    let said: Outcome | undefined;
+    let hasEnded = false;
+    let handlerOutcome: Outcome | undefined;
     let rows: readonly Row[] = [];
     // The callbacks of the latest run, which is the only run that can have committed.
-    let wanted: readonly (() => void)[] = [];
+    let afterCommitCallbacks: readonly (() => void)[] = [];
 
     let running: Promise<unknown> | undefined;
     const onCall = (call: Promise<unknown>): void => {
       running = call;
-      const ended = (): void => {
+      const clearRunning = (): void => {
         if (running === call) running = undefined;
       };
-      call.then(ended, ended);
+      call.then(clearRunning, clearRunning);
     };
 
-    const confirmed = async (): Promise<HeldClaim> => {
+    const confirmClaim = async (): Promise<HeldClaim> => {
       const status = await store.look(held);
       if (status.kind === 'held') return status.held;
       throw status.kind === 'lost'
@@ -149,45 +153,49 @@ export function runInTransaction<Tx>(
         : new RolledBack();
     };
     const attempt = async (transaction: Tx): Promise<Completion> => {
-      if (isOver) throw new RolledBack();
+      if (hasEnded) throw new RolledBack();
       attempts += 1;
-      said = undefined;
+      handlerOutcome = undefined;
       if (attempts > 1) {
         lease.signal.throwIfAborted();
         // The attempt before may have been committed and its reply lost: then the handler need not run again.
-        held = await confirmed();
+        held = await confirmClaim();
         lease.resume();
       }
-      ({ outcome: said, rows, wanted } = await run(transaction, received, claimed, lease, onCall));
-      if (said.kind !== 'ack') throw new RolledBack();
+      ({
+        outcome: handlerOutcome,
+        rows,
+        wanted: afterCommitCallbacks,
+      } = await run(transaction, received, claimed, lease, onCall));
+      if (handlerOutcome.kind !== 'ack') throw new RolledBack();
       const paused = await lease.pause();
-      held = paused.certain ? paused.held : await confirmed();
+      held = paused.certain ? paused.held : await confirmClaim();
       lease.signal.throwIfAborted();
       return { held, rows };
     };
 
     let failure: unknown;
     try {
-      await withSilenceLimit(clock, (watch) =>
+      await withReplyTimeout(clock, (watch) =>
         store.transact(
           (tx) => watch(() => attempt(tx)),
           () => running,
         ),
       );
-      callEach(wanted, context);
-      return { kind: 'committed', outcome: said ?? ack(), rows };
+      callEach(afterCommitCallbacks, context);
+      return { kind: 'committed', outcome: handlerOutcome ?? ack(), rows };
     } catch (error) {
       failure = error;
     } finally {
-      isOver = true;
+      hasEnded = true;
       held = await lease.stop();
     }
     const end = await withdraw(store, held, context);
     if (end === 'completed') {
-      callEach(wanted, context);
+      callEach(afterCommitCallbacks, context);
       return { kind: 'committed', outcome: ack() };
     }
-    const outcome = outcomeAfter({ end, said, failure, isLost: lease.isLost() });
+    const outcome = outcomeAfter({ end, said: handlerOutcome, failure, isLost: lease.isLost() });
     if (outcome.kind === 'retry' && !countsAsAttempt(outcome.error)) {
       await awaitAbandoned(clock, running, context, store.transactionMs);
     }
@@ -196,7 +204,7 @@ export function runInTransaction<Tx>(
 }
 
 /** Longer than the second that in-order delivery gives a handler after aborting it. */
-const HANG_MS = 2_000;
+const HUNG_HANDLER_GRACE_MS = 2_000;
 
 /**
  * In-order delivery counts a start as an attempt if the handler outlives its lease. The inbox abandons such a handler and
@@ -209,12 +217,17 @@ async function awaitAbandoned(
   transactionMs: number,
 ): Promise<void> {
   if (call === undefined || fencingToken === undefined) return;
-  const leftMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
-  await inTime(clock, leftMs + HANG_MS, new AbortController().signal, Promise.allSettled([call]));
+  const remainingMs = Math.min(Math.max(deadline - clock.monotonic(), 0), transactionMs);
+  await inTime(
+    clock,
+    remainingMs + HUNG_HANDLER_GRACE_MS,
+    new AbortController().signal,
+    Promise.allSettled([call]),
+  );
 }
 
-function callEach(wanted: readonly (() => void)[], { log }: Context): void {
-  for (const call of wanted) {
+function callEach(afterCommitCallbacks: readonly (() => void)[], { log }: Context): void {
+  for (const call of afterCommitCallbacks) {
     try {
       call();
     } catch (error) {
@@ -223,7 +236,7 @@ function callEach(wanted: readonly (() => void)[], { log }: Context): void {
   }
 }
 
-type Failed = Readonly<{
+type UncommittedRun = Readonly<{
   end: 'withdrawn' | 'lost' | 'unknown';
   said: Outcome | undefined;
   failure: unknown;
@@ -231,15 +244,15 @@ type Failed = Readonly<{
 }>;
 
 /** Returns the outcome for a message that has no confirmed commit. */
-function outcomeAfter({ end, said, failure, isLost }: Failed): Outcome {
-  const refused = said === undefined || said.kind === 'ack' ? outcomeOf(failure) : said;
-  if (end === 'lost' || (isLost && refused.kind === 'retry')) {
+function outcomeAfter({ end, said, failure, isLost }: UncommittedRun): Outcome {
+  const failureOutcome = said === undefined || said.kind === 'ack' ? outcomeOf(failure) : said;
+  if (end === 'lost' || (isLost && failureOutcome.kind === 'retry')) {
     return retry(leaseLost('The lease was lost while the handler ran.', failure));
   }
   // Another delivery, or a commit of this one that is still on its way, may do the work: the message must not be
   // dead-lettered.
-  if (end === 'unknown' && refused.kind === 'deadLetter') return retry(refused.error);
-  return refused;
+  if (end === 'unknown' && failureOutcome.kind === 'deadLetter') return retry(failureOutcome.error);
+  return failureOutcome;
 }
 
 /** After `unknown`, the claim expires with its lease. */
@@ -247,7 +260,7 @@ export async function withdraw<Tx>(
   store: InboxStore<Tx>,
   held: HeldClaim,
   { log }: Context,
-): Promise<Failed['end'] | 'completed'> {
+): Promise<UncommittedRun['end'] | 'completed'> {
   try {
     return await store.withdraw(held);
   } catch (error) {

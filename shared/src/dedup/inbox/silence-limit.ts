@@ -11,30 +11,30 @@ export type WatchAttempt = <Value>(attempt: () => Promise<Value>) => Promise<Val
  * The limit from the end of an attempt to the commit's reply or the next attempt. Firestore's client pauses up to 5 s
  * between five attempts, but for minutes if the server is unreachable.
  */
-const ANSWER_MS = 15_000;
+const REPLY_TIMEOUT_MS = 15_000;
 
 /** Rejects if 15 s pass while no attempt is running. */
-export async function withSilenceLimit(
+export async function withReplyTimeout(
   clock: Clock,
   call: (watch: WatchAttempt) => Promise<void>,
 ): Promise<void> {
-  const silence = Promise.withResolvers<never>();
-  const listen = () =>
-    clock.after(ANSWER_MS, () => {
-      const text = `The transaction got no reply within ${ANSWER_MS} ms. It may or may not have committed.`;
-      silence.reject(storeUnavailable(text));
+  const timeout = Promise.withResolvers<never>();
+  const startTimer = () =>
+    clock.after(REPLY_TIMEOUT_MS, () => {
+      const text = `The transaction got no reply within ${REPLY_TIMEOUT_MS} ms. It may or may not have committed.`;
+      timeout.reject(storeUnavailable(text));
     });
-  let cancel = listen();
+  let cancel = startTimer();
   const watch: WatchAttempt = async (attempt) => {
     cancel();
     try {
       return await attempt();
     } finally {
-      cancel = listen();
+      cancel = startTimer();
     }
   };
   try {
-    await Promise.race([call(watch), silence.promise]);
+    await Promise.race([call(watch), timeout.promise]);
   } finally {
     cancel();
   }

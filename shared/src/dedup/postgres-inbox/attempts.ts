@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { ConfigError, textOf, TransientError } from '../../core/errors.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
 import type { Connections, Statement } from '../../postgres/connection.ts';
-import { isCausedBy, mayRunAgain, translate } from '../../postgres/errors.ts';
-import { lendTransaction } from '../../postgres/lent-transaction.ts';
+import { isCausedBy, isRetryable, translateError } from '../../postgres/errors.ts';
+import { createHandlerTransaction } from '../../postgres/lent-transaction.ts';
 import { asQueries } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import type { Completion, InboxStore } from '../inbox/store.ts';
@@ -22,10 +22,10 @@ export type AttemptPorts = Readonly<{
 }>;
 
 /** A setting that exists only in the inbox's transaction. */
-export const MARK = 'pubsub_guarantees.inbox';
+export const TRANSACTION_MARK_SETTING = 'pubsub_guarantees.inbox';
 
 /** Marks an error after which the transaction may be retried. */
-export class Again extends Error {
+export class RetryableAttemptError extends Error {
   readonly reason: TransientError;
 
   constructor(reason: TransientError) {
@@ -41,24 +41,24 @@ export function attemptOnPool(
   return async (attempt) => {
     const mark = randomUUID();
     const transaction = await connections
-      .begin({ timeoutMs: ports.timeoutMs, setup: `set local ${MARK} = '${mark}'` })
-      .catch((error: unknown) => Promise.reject(orAgain(error)));
-    const inner = lendTransaction(transaction.own);
+      .begin({ timeoutMs: ports.timeoutMs, setup: `set local ${TRANSACTION_MARK_SETTING} = '${mark}'` })
+      .catch((error: unknown) => Promise.reject(markIfRetryable(error)));
+    const lentTransaction = createHandlerTransaction(transaction.own);
     try {
-      const completion = await attempt(inner.tx).catch((error: unknown) => {
-        const cause = inner.failure();
-        throw mayRunAgain(cause) && isCausedBy(error, cause) ? new Again(cause) : error;
+      const completion = await attempt(lentTransaction.tx).catch((error: unknown) => {
+        const cause = lentTransaction.failure();
+        throw isRetryable(cause) && isCausedBy(error, cause) ? new RetryableAttemptError(cause) : error;
       });
-      inner.close();
-      inner.assertNoneRefused();
+      lentTransaction.close();
+      lentTransaction.assertNoneRejected();
       try {
         await complete(ports, transaction.query, completion, mark, `, ${transaction.shortenIdleSql}`);
         await transaction.commit();
       } catch (error) {
-        throw commitFailure(error, inner.failure());
+        throw commitFailure(error, lentTransaction.failure());
       }
     } finally {
-      inner.close();
+      lentTransaction.close();
       await transaction.rollback();
     }
   };
@@ -73,12 +73,12 @@ export async function complete(
   returning = '',
 ): Promise<void> {
   const { key, owner, leaseMs } = held.request;
-  const text = completionStatement(schema, MARK) + returning;
-  const done = await query('a completion', text, [key, held.revision, owner, mark]);
-  if (done.length === 0) {
-    const why =
+  const text = completionStatement(schema, TRANSACTION_MARK_SETTING) + returning;
+  const updatedRows = await query('a completion', text, [key, held.revision, owner, mark]);
+  if (updatedRows.length === 0) {
+    const message =
       'Could not commit, because the claim has changed or the handler ended the transaction itself.';
-    throw new TransientError('TRANSACTION_REFUSED', why);
+    throw new TransientError('TRANSACTION_REFUSED', message);
   }
   if (rows.length === 0) return;
   const tx = asQueries(query, 'rows');
@@ -88,14 +88,15 @@ export async function complete(
 
 /** In an aborted transaction every statement fails, so the handler's earlier failure is the better explanation. */
 export function commitFailure(error: unknown, earlier?: unknown): Error {
-  const known = translate('a commit', error);
-  if (known instanceof ConfigError || isRefusal(known)) return known;
-  const cause = mayRunAgain(known) ? known : (earlier ?? known);
-  if (mayRunAgain(cause)) return new Again(cause);
+  const translated = translateError('a commit', error);
+  if (translated instanceof ConfigError || isTransactionRefused(translated)) return translated;
+  const cause = isRetryable(translated) ? translated : (earlier ?? translated);
+  if (isRetryable(cause)) return new RetryableAttemptError(cause);
   return new TransientError('TRANSACTION_REFUSED', textOf(cause), { cause });
 }
 
-const isRefusal = (error: unknown): boolean =>
+const isTransactionRefused = (error: unknown): boolean =>
   error instanceof TransientError && error.code === 'TRANSACTION_REFUSED';
 
-export const orAgain = (error: unknown): unknown => (mayRunAgain(error) ? new Again(error) : error);
+export const markIfRetryable = (error: unknown): unknown =>
+  isRetryable(error) ? new RetryableAttemptError(error) : error;

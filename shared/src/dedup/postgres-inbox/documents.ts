@@ -6,7 +6,7 @@
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import type { ClaimRequest } from '../claim-store.ts';
-import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, Written } from '../document-claims.ts';
+import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, WriteResult } from '../document-claims.ts';
 import { EXPIRY_MARGIN_MS } from './tables.ts';
 
 const VERSION = 1;
@@ -25,13 +25,17 @@ export type InboxStatements = Readonly<{
 
 export function postgresDocuments({ schema: s, query, kept }: InboxStatements): ClaimDocuments {
   const revision = `nextval('${s}.inbox_revision')`;
-  const answered = async (
+  const writeReturningRevision = async (
     statement: Statement,
-    what: string,
+    operation: string,
     text: string,
     values: unknown[],
-  ): Promise<Written> => {
-    const [row] = await statement(what, `${text} returning to_json(revision::text)::text as answer`, values);
+  ): Promise<WriteResult> => {
+    const [row] = await statement(
+      operation,
+      `${text} returning to_json(revision::text)::text as answer`,
+      values,
+    );
     return row === undefined
       ? { kind: 'refused' }
       : { kind: 'written', revision: jsonOf<string>(row, 'answer') };
@@ -54,24 +58,31 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
           (key, state, owner, fingerprint, message_id, lease_ms, retention_ms, since_ms, expires_ms)
         values ($1, $2, $3, $4, $5, $6::bigint, $7::bigint, ${NOW}, ${NOW} + $7::bigint + ${EXPIRY_MARGIN_MS})
         on conflict (key) do nothing`;
-      return answered(query, 'a claim', text, [key, ...fieldsOf(requestOf(write), write.kind === 'done')]);
+      return writeReturningRevision(query, 'a claim', text, [
+        key,
+        ...fieldsOf(requestOf(write), write.kind === 'done'),
+      ]);
     },
-    update(key, seen, write) {
+    update(key, expectedRevision, write) {
       if (write.kind === 'renewal') {
         const text = `update ${s}.inbox_message set since_ms = ${NOW}, nonce = $3, revision = ${revision}
           where key = $1 and revision = $2::bigint`;
-        return answered(kept, 'a renewal', text, [key, seen, write.nonce]);
+        return writeReturningRevision(kept, 'a renewal', text, [key, expectedRevision, write.nonce]);
       }
       const isDone = write.kind === 'done';
       const expires = isDone ? '' : `, expires_ms = ${NOW} + $8::bigint + ${EXPIRY_MARGIN_MS}`;
       const text = `update ${s}.inbox_message set state = $3, owner = $4, fingerprint = $5, message_id = $6,
           lease_ms = $7::bigint, retention_ms = $8::bigint, nonce = 0, since_ms = ${NOW}, revision = ${revision}${expires}
         where key = $1 and revision = $2::bigint`;
-      return answered(query, 'a claim', text, [key, seen, ...fieldsOf(write.request, isDone)]);
+      return writeReturningRevision(query, 'a claim', text, [
+        key,
+        expectedRevision,
+        ...fieldsOf(write.request, isDone),
+      ]);
     },
-    async remove(key, seen) {
+    async remove(key, expectedRevision) {
       const text = `delete from ${s}.inbox_message where key = $1 and revision = $2::bigint returning 'true' as answer`;
-      return (await query('a claim', text, [key, seen])).length > 0 ? 'removed' : 'refused';
+      return (await query('a claim', text, [key, expectedRevision])).length > 0 ? 'removed' : 'refused';
     },
     async read(key) {
       const text = `select json_build_object('v', v, 'state', state, 'owner', owner, 'fingerprint', fingerprint,
@@ -80,16 +91,16 @@ export function postgresDocuments({ schema: s, query, kept }: InboxStatements): 
         from ${s}.inbox_message where key = $1`;
       // Uses the reserved connection too, because a handler's attempt reads its claim while the pool may be exhausted.
       const [row] = await kept('a claim', text, [key]);
-      return row === undefined ? { kind: 'absent' } : foundIn(jsonOf<Stored>(row, 'answer'));
+      return row === undefined ? { kind: 'absent' } : toFoundClaim(jsonOf<StoredClaim>(row, 'answer'));
     },
-    tokenOf: (seen) => seen,
+    tokenOf: (expectedRevision) => expectedRevision,
   };
 }
 
-type Stored = Omit<ClaimRecord, 'state'> &
+type StoredClaim = Omit<ClaimRecord, 'state'> &
   Readonly<{ v: number; state: number; revision: string; readAtMs: number }>;
 
-function foundIn({ v, state, revision, readAtMs, ...rest }: Stored): FoundClaim {
+function toFoundClaim({ v, state, revision, readAtMs, ...rest }: StoredClaim): FoundClaim {
   if (v !== VERSION) return { kind: 'unrecognised', what: `format version ${v}, not ${VERSION}` };
   const record: ClaimRecord = { ...rest, state: state === DONE ? 'done' : 'claimed' };
   return { kind: 'found', record, revision, readAtMs };

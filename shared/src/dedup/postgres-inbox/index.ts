@@ -5,7 +5,7 @@
  * takeover changes the revision, which makes the commit fail. If a commit's outcome is unknown, a conditional delete of
  * the claim either waits for that commit or excludes it.
  */
-import { type Growth, pauseAfter } from '../../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../../async/backoff.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
@@ -17,7 +17,7 @@ import {
   log as aLog,
   port,
   required,
-  whole,
+  integer,
 } from '../../core/options.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
 import { type WithDeleteExpired, expiryCleanup } from '../../postgres/cleanup.ts';
@@ -30,7 +30,7 @@ import { openSchema } from '../../postgres/schema.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { documentInbox } from '../inbox/documents.ts';
 import type { InboxStore } from '../inbox/store.ts';
-import { Again, attemptOnPool } from './attempts.ts';
+import { RetryableAttemptError, attemptOnPool } from './attempts.ts';
 import { postgresDocuments, tidyStatement } from './documents.ts';
 import { attemptInOrm, type OpenOrmTransaction } from './orm-attempt.ts';
 import { INBOX_TABLES, INBOX_VERSION } from './tables.ts';
@@ -76,9 +76,9 @@ export type PostgresInbox = InboxStore<PostgresTransaction> &
     tidy(): Promise<number>;
   }>;
 
-const PAUSES: Growth = { minMs: 50, maxMs: 2_000 };
+const RETRY_BACKOFF: BackoffRange = { minMs: 50, maxMs: 2_000 };
 /** The attempt limit for a single statement, which can fail to serialize at the database's default isolation level. */
-const SENDS = 3;
+const MAX_STATEMENT_ATTEMPTS = 3;
 
 /**
  * Creates or upgrades the inbox table. Several processes may call it at once. Rejects with `STORE_UNAVAILABLE` if the
@@ -135,7 +135,7 @@ export function postgresInbox<Tx>(
     schema: checkIdentifier,
     callTimeout: durationFrom('1ms'),
     attemptTimeout: durationFrom('1ms', '1h'),
-    maxAttempts: whole(1),
+    maxAttempts: integer(1),
     clock: aClock,
     log: aLog,
   });
@@ -150,26 +150,30 @@ export function postgresInbox<Tx>(
   const { callTimeout = '5s', attemptTimeout = '60s' } = options;
   const limitMs = toMilliseconds(callTimeout, 'callTimeout');
   const transactionMs = toMilliseconds(attemptTimeout, 'attemptTimeout');
-  const s = quote(schema);
+  const quotedSchema = quote(schema);
   const connections = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: INBOX_VERSION });
 
-  const guarded =
+  const retryOnSerializationFailure =
     (statement: Statement): Statement =>
-    async (what, text, values) => {
-      for (let number = 1; ; number += 1) {
+    async (operation, text, values) => {
+      for (let attemptNumber = 1; ; attemptNumber += 1) {
         try {
-          return await statement(what, text, values);
+          return await statement(operation, text, values);
         } catch (error) {
-          if (!isSerializationFailure(error) || number === SENDS) throw error;
+          if (!isSerializationFailure(error) || attemptNumber === MAX_STATEMENT_ATTEMPTS) throw error;
         }
       }
     };
-  const query = guarded(connections.query);
-  const documents = postgresDocuments({ schema: s, query, kept: guarded(connections.kept) });
+  const query = retryOnSerializationFailure(connections.query);
+  const documents = postgresDocuments({
+    schema: quotedSchema,
+    query,
+    kept: retryOnSerializationFailure(connections.kept),
+  });
 
-  const ports = { schema: s, outbox, timeoutMs: transactionMs + limitMs };
+  const ports = { schema: quotedSchema, outbox, timeoutMs: transactionMs + limitMs };
   // Without the option, `Tx` is `PostgresTransaction`.
-  const once =
+  const runAttempt =
     options.transaction === undefined
       ? (attemptOnPool(ports, connections) as InboxStore<Tx>['transact'])
       : attemptInOrm(ports, options.transaction, log);
@@ -179,18 +183,18 @@ export function postgresInbox<Tx>(
     clock,
     log,
     event: 'inbox_tidy_failed',
-    statements: [tidyStatement(s)],
+    statements: [tidyStatement(quotedSchema)],
   });
   const transact: InboxStore<Tx>['transact'] = async (attempt, runningHandler) => {
     await connections.version();
-    for (let number = 1; ; number += 1) {
+    for (let attemptNumber = 1; ; attemptNumber += 1) {
       try {
-        return await once(attempt, runningHandler);
+        return await runAttempt(attempt, runningHandler);
       } catch (error) {
-        if (!(error instanceof Again)) throw error;
-        if (number >= maxAttempts) throw error.reason;
+        if (!(error instanceof RetryableAttemptError)) throw error;
+        if (attemptNumber >= maxAttempts) throw error.reason;
       }
-      await sleep(clock, pauseAfter(number, PAUSES) * (0.5 + Math.random() / 2));
+      await sleep(clock, pauseAfter(attemptNumber, RETRY_BACKOFF) * (0.5 + Math.random() / 2));
     }
   };
   const { maxMessageBytes } = outbox;
@@ -203,9 +207,9 @@ export function postgresInbox<Tx>(
   return {
     ...store,
     claim(request) {
-      const answer = store.claim(request);
+      const result = store.claim(request);
       cleanup.wrote();
-      return answer;
+      return result;
     },
     deleteExpired: cleanup.deleteExpired,
     tidy: cleanup.deleteExpired,

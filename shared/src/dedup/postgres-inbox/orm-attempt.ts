@@ -1,7 +1,7 @@
 /** An attempt of the inbox in a transaction that the user's ORM opens and ends. */
 import { randomUUID } from 'node:crypto';
 import { driverErrorOf } from '../../core/driver-error.ts';
-import { refused, refusedAs } from '../../core/errors.ts';
+import { optionError, describedOptionError } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { lowerLimitSql } from '../../postgres/begin.ts';
 import {
@@ -12,17 +12,23 @@ import {
   transactionErrorOf,
 } from '../../postgres/caller-transaction.ts';
 import type { Statement } from '../../postgres/connection.ts';
-import { isContention, isFromServer, isUnknown, translate } from '../../postgres/errors.ts';
+import { isContention, isFromServer, isResultUnknown, translateError } from '../../postgres/errors.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { InboxStore } from '../inbox/store.ts';
-import { type AttemptPorts, commitFailure, complete, MARK, orAgain } from './attempts.ts';
+import {
+  type AttemptPorts,
+  commitFailure,
+  complete,
+  TRANSACTION_MARK_SETTING,
+  markIfRetryable,
+} from './attempts.ts';
 
 /** Opens a transaction of the ORM, calls `run` with its adapter, and returns the result of `run` after the commit. */
 export type OpenOrmTransaction<Tx> = (
   run: <Own>(tx: OrmTransaction<Own>) => Promise<OrmTransaction<Own>>,
 ) => PromiseLike<OrmTransaction<Tx>>;
 
-const ABORT = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
+const ABORT_SQL = `do $$ begin raise exception 'the inbox has abandoned this handler'; end $$`;
 
 /** The caller limits the wait for BEGIN, the record and COMMIT, as it does for every store. */
 export function attemptInOrm<Tx>(
@@ -33,7 +39,7 @@ export function attemptInOrm<Tx>(
   const limits = ['statement_timeout', 'idle_in_transaction_session_timeout'].map(
     (name, index) => `${lowerLimitSql(name, ports.timeoutMs)} as limit${index}`,
   );
-  const setup = `select set_config('${MARK}', $1, true) as mark, ${limits.join(', ')}
+  const setup = `select set_config('${TRANSACTION_MARK_SETTING}', $1, true) as mark, ${limits.join(', ')}
     where ${inSameTransaction('$2')}`;
   const rejectsLateStatements = lateStatementProbe(open);
 
@@ -42,14 +48,14 @@ export function attemptInOrm<Tx>(
    * statements to the pooled connection, only the aborted transaction rejects them, so it must outlast the handler.
    */
   const abandon = async (tx: OrmTransaction, handler: Promise<unknown>): Promise<void> => {
-    const ended = Promise.allSettled([handler]).then(() => true);
-    await Promise.allSettled([tx.query(ABORT)]);
-    if (await Promise.race([ended, rejectsLateStatements()])) return disconnect(tx);
+    const handlerSettled = Promise.allSettled([handler]).then(() => true);
+    await Promise.allSettled([tx.query(ABORT_SQL)]);
+    if (await Promise.race([handlerSettled, rejectsLateStatements()])) return disconnect(tx);
     log.warn(
       'A timed-out handler keeps its Postgres connection until it ends. With Drizzle, use guardPool. Otherwise upgrade the ORM.',
       { event: 'inbox_connection_held' },
     );
-    await ended;
+    await handlerSettled;
   };
 
   return async (attempt, runningHandler) => {
@@ -62,11 +68,11 @@ export function attemptInOrm<Tx>(
     let failure: unknown;
     const run = async <Own>(tx: OrmTransaction<Own>): Promise<OrmTransaction<Own>> => {
       if (!isOrmTransaction(tx))
-        throw refused('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
-      const query: Statement = (what, text, values) => statementIn(tx, what, text, values);
-      const marked = await query('begin', setup, [mark, await transactionIdOf(tx)]);
-      if (marked.length === 0)
-        throw refusedAs(
+        throw optionError('The argument of run', tx, 'an adapter, such as fromPrisma(tx)');
+      const query: Statement = (operation, text, values) => statementIn(tx, operation, text, values);
+      const markedRows = await query('begin', setup, [mark, await transactionIdOf(tx)]);
+      if (markedRows.length === 0)
+        throw describedOptionError(
           'transaction',
           'a function whose statements run in different transactions',
           'one transaction for all statements. Use a client without extensions that open their own transactions',
@@ -96,13 +102,13 @@ export function attemptInOrm<Tx>(
       });
       const result = await Promise.race([ended, abandoned.promise]);
       if (!isOrmTransaction(result))
-        throw refusedAs(
+        throw describedOptionError(
           'transaction',
           'a function that drops the result of run',
           'a function that returns it',
         );
     } catch (error) {
-      if (phase === 'begin') throw orAgain(translate('begin', driverErrorOf(error)));
+      if (phase === 'begin') throw markIfRetryable(translateError('begin', driverErrorOf(error)));
       if (phase === 'commit') throw commitFailure(transactionErrorOf(error));
       throw failure ?? error;
     }
@@ -112,11 +118,11 @@ export function attemptInOrm<Tx>(
 /** As with `pg`, contention and a lost connection repeat the transaction and are not blamed on the message. */
 async function handlerFailure(tx: OrmTransaction, error: unknown): Promise<unknown> {
   const cause = driverErrorOf(error);
-  if (isContention(cause)) return orAgain(translate('a statement', cause));
+  if (isContention(cause)) return markIfRetryable(translateError('a statement', cause));
   // A lost connection has no error code that all clients share, so one more statement tests the connection.
   return statementIn(tx, 'a statement', 'select 1').then(
     () => error,
-    (failure: unknown) => (isUnknown(failure) ? orAgain(failure) : error),
+    (failure: unknown) => (isResultUnknown(failure) ? markIfRetryable(failure) : error),
   );
 }
 
@@ -127,8 +133,8 @@ async function handlerFailure(tx: OrmTransaction, error: unknown): Promise<unkno
 function lateStatementProbe<Tx>(open: OpenOrmTransaction<Tx>): () => Promise<boolean> {
   let result: Promise<boolean> | undefined;
   const probe = async (): Promise<boolean> => {
-    const ended = await open((tx) => tx.transactionId.then(() => tx));
-    return ended.query('select 1').then(
+    const endedTransaction = await open((tx) => tx.transactionId.then(() => tx));
+    return endedTransaction.query('select 1').then(
       () => false,
       (error: unknown) => !isFromServer(error),
     );

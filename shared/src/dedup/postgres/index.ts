@@ -83,23 +83,23 @@ export function postgresClaims(
   const { defaultSchema, table } = CLAIM_TABLES;
   const { schema = defaultSchema, callTimeout = '5s', clock = systemClock(), log = consoleLog() } = options;
   const limitMs = toMilliseconds(callTimeout, 'callTimeout');
-  const s = quote(schema);
+  const quotedSchema = quote(schema);
   const { query } = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: CLAIMS_VERSION });
   const cleanup = expiryCleanup({
     query,
     clock,
     log,
     event: 'dedup_sweep_failed',
-    statements: [sweepStatement(s)],
+    statements: [sweepStatement(quotedSchema)],
   });
-  const store = rowClaims(postgresRows(s, query), clock, limitMs);
+  const store = rowClaims(postgresRows(quotedSchema, query), clock, limitMs);
 
   return {
     ...store,
     claim(request) {
-      const answer = store.claim(request);
+      const result = store.claim(request);
       cleanup.wrote();
-      return answer;
+      return result;
     },
     deleteExpired: cleanup.deleteExpired,
     tidy: cleanup.deleteExpired,

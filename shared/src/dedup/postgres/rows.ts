@@ -5,28 +5,28 @@
  * free, one waits for the other's row and then finds it taken.
  */
 import { jsonOf, type PostgresRow, type Statement } from '../../postgres/connection.ts';
-import { type ClaimRows, ROW_VERSION, type SeenRow } from '../row-claims.ts';
+import { type ClaimRows, ROW_VERSION, type ObservedRow } from '../row-claims.ts';
 
 const MILLISECONDS = `* interval '1 ms'`;
 /** The server's time in microseconds, so that a new row's token exceeds the tokens of deleted rows. */
 const TOKEN = `(extract(epoch from clock_timestamp()) * 1e6)::bigint`;
 /** How long an expired row is kept, in case a failover moves to a server whose clock is behind. */
-const LINGER = `interval '1 day'`;
+const EXPIRED_ROW_RETENTION = `interval '1 day'`;
 const STATES = `(array['free', 'claimed', 'done'])`;
 /** A plan that was cached while the table was empty must also suit a full table. */
-const KEPT_PLANS =
+const FUNCTION_ATTRIBUTES =
   'language plpgsql volatile set enable_seqscan = off set plan_cache_mode = force_generic_plan';
 
 /** `$1` key, `$2` owner, `$3` fingerprint, `$4` message ID, `$5` lease and `$6` retention in ms, `$7` may take over. */
-const takeFunction = (s: string): string => `
-create function ${s}.take_claim(text, text, text, text, float8, float8, boolean) returns text ${KEPT_PLANS} as $$
+const takeFunction = (schema: string): string => `
+create function ${schema}.take_claim(text, text, text, text, float8, float8, boolean) returns text ${FUNCTION_ATTRIBUTES} as $$
 declare
-  x ${s}.claim;
+  x ${schema}.claim;
   left_ms float8;
   seen json;
   taken bigint;
 begin
-  select * into x from ${s}.claim c where c.key = $1;
+  select * into x from ${schema}.claim c where c.key = $1;
   if found then
     left_ms := date_part('epoch', x.counts_until - clock_timestamp()) * 1000;
     seen := json_build_object('version', x.v, 'state', ${STATES}[x.state + 1], 'owner', x.owner,
@@ -35,9 +35,9 @@ begin
       return json_build_object('token', null, 'seen', seen);
     end if;
   end if;
-  insert into ${s}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
+  insert into ${schema}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
     values ($1, $2, $3, $4, 1, ${TOKEN}, clock_timestamp() + $5 ${MILLISECONDS},
-      clock_timestamp() + ($5 + $6) ${MILLISECONDS} + ${LINGER})
+      clock_timestamp() + ($5 + $6) ${MILLISECONDS} + ${EXPIRED_ROW_RETENTION})
     on conflict (key) do update set owner = excluded.owner, fingerprint = excluded.fingerprint,
       message_id = excluded.message_id, state = 1, token = greatest(c.token + 1, ${TOKEN}),
       counts_until = clock_timestamp() + $5 ${MILLISECONDS},
@@ -49,24 +49,24 @@ begin
 end $$`;
 
 /** Matches the owner's claim in the current format. `$1` is the key and `$2` is the owner. */
-const OWN = `key = $1::text and owner = $2::text and state = 1 and v = ${ROW_VERSION}`;
+const OWNED_CLAIM_CONDITION = `key = $1::text and owner = $2::text and state = 1 and v = ${ROW_VERSION}`;
 
 /** `$3` lease in ms. */
-const renewStatement = (s: string): string => `
-  update ${s}.claim set counts_until = clock_timestamp() + $3::float8 ${MILLISECONDS},
+const renewStatement = (schema: string): string => `
+  update ${schema}.claim set counts_until = clock_timestamp() + $3::float8 ${MILLISECONDS},
     kept_until = greatest(kept_until, clock_timestamp() + $3::float8 ${MILLISECONDS})
-  where ${OWN} and counts_until > clock_timestamp() returning 'renewed' as answer`;
+  where ${OWNED_CLAIM_CONDITION} and counts_until > clock_timestamp() returning 'renewed' as answer`;
 
-const freeStatement = (s: string): string => `
-  update ${s}.claim set state = 0, counts_until = clock_timestamp() where ${OWN}`;
+const freeStatement = (schema: string): string => `
+  update ${schema}.claim set state = 0, counts_until = clock_timestamp() where ${OWNED_CLAIM_CONDITION}`;
 
 /** `$3` fingerprint, `$4` message ID, `$5` retention in ms, `$6` token. Inserts the row if it is missing. */
-const finishFunction = (s: string): string => `
-create function ${s}.finish_claim(text, text, text, text, float8, bigint) returns boolean ${KEPT_PLANS} as $$
+const finishFunction = (schema: string): string => `
+create function ${schema}.finish_claim(text, text, text, text, float8, bigint) returns boolean ${FUNCTION_ATTRIBUTES} as $$
 begin
-  insert into ${s}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
+  insert into ${schema}.claim as c (key, owner, fingerprint, message_id, state, token, counts_until, kept_until)
   values ($1, $2, $3, $4, 2, $6, clock_timestamp() + $5 ${MILLISECONDS},
-    clock_timestamp() + $5 ${MILLISECONDS} + ${LINGER})
+    clock_timestamp() + $5 ${MILLISECONDS} + ${EXPIRED_ROW_RETENTION})
   on conflict (key) do update set owner = excluded.owner, fingerprint = excluded.fingerprint,
     message_id = excluded.message_id, state = 2, token = greatest(c.token, excluded.token),
     counts_until = case when c.state = 2 and c.owner = excluded.owner then c.counts_until
@@ -77,35 +77,38 @@ begin
 end $$`;
 
 /** These run for every message. As functions their plans are cached, and planning costs more than running them. */
-export const claimFunctions = (s: string): readonly string[] => [takeFunction(s), finishFunction(s)];
+export const claimFunctions = (schema: string): readonly string[] => [
+  takeFunction(schema),
+  finishFunction(schema),
+];
 
 /** Deletes at most `$1` expired rows, and skips locked rows. */
-export const sweepStatement = (s: string): string => `
-  with gone as (delete from ${s}.claim where key = any (array(select c.key from ${s}.claim c
+export const sweepStatement = (schema: string): string => `
+  with gone as (delete from ${schema}.claim where key = any (array(select c.key from ${schema}.claim c
       where c.kept_until < statement_timestamp() order by c.kept_until limit $1::integer for update skip locked))
     returning 1)
   select count(*)::text as answer from gone`;
 
-export function postgresRows(s: string, query: Statement): ClaimRows {
-  const take = `select ${s}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
-  const finish = `select 1 where ${s}.finish_claim($1, $2, $3, $4, $5, $6)`;
-  const [renew, free] = [renewStatement(s), freeStatement(s)];
-  const isDone = (rows: readonly PostgresRow[]): boolean => rows.length > 0;
+export function postgresRows(schema: string, query: Statement): ClaimRows {
+  const take = `select ${schema}.take_claim($1, $2, $3, $4, $5, $6, $7) as answer`;
+  const finish = `select 1 where ${schema}.finish_claim($1, $2, $3, $4, $5, $6)`;
+  const [renew, free] = [renewStatement(schema), freeStatement(schema)];
+  const hasRows = (rows: readonly PostgresRow[]): boolean => rows.length > 0;
 
   return {
     async take({ key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver }) {
       const values = [key, owner, fingerprint, messageId, leaseMs, retentionMs, mayTakeOver];
       const [row] = await query('a claim', take, values);
-      const { token, seen } = jsonOf<{ token: string | null; seen: SeenRow | null }>(row, 'answer');
+      const { token, seen } = jsonOf<{ token: string | null; seen: ObservedRow | null }>(row, 'answer');
       return { ...(token !== null && { token }), ...(seen !== null && { seen }) };
     },
     async renew({ key, owner, leaseMs }) {
-      return isDone(await query('a renewal', renew, [key, owner, leaseMs]));
+      return hasRows(await query('a renewal', renew, [key, owner, leaseMs]));
     },
     async finish({ request, revision }) {
       const { key, owner, fingerprint, messageId, retentionMs } = request;
       const values = [key, owner, fingerprint, messageId, retentionMs, revision];
-      return isDone(await query('a completion', finish, values));
+      return hasRows(await query('a completion', finish, values));
     },
     async free({ key, owner }) {
       await query('a release', free, [key, owner]);

@@ -6,7 +6,7 @@
  */
 import type { Cluster, Redis } from 'ioredis';
 import { budget } from '../../async/time-limit.ts';
-import { turnBatch } from '../../async/turn-batch.ts';
+import { tickBatch } from '../../async/turn-batch.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { storeUnavailable, textOf, TransientError } from '../../core/errors.ts';
 import type { Script } from './scripts.ts';
@@ -19,7 +19,7 @@ type Call = Readonly<{
   reject(error: TransientError): void;
 }>;
 type Batch = Readonly<{ script: Script; shared: readonly number[]; calls: Call[] }>;
-type Asking = Pick<Call, 'key' | 'argument' | 'record'> & Pick<Batch, 'script' | 'shared'>;
+type ScriptCall = Pick<Call, 'key' | 'argument' | 'record'> & Pick<Batch, 'script' | 'shared'>;
 
 /**
  * Runs `script` for `key`. Only calls with equal `shared` arguments are batched. Rejects only with STORE_UNAVAILABLE.
@@ -33,30 +33,31 @@ export type RedisCalls = (
 ) => Promise<unknown>;
 
 /** The maximum number of keys per command. A larger command would block the server for too long. */
-const MOST_KEYS = 32;
+const MAX_KEYS_PER_COMMAND = 32;
 
 /** The adapter never drops the caller's connection itself: ioredis would send the caller's own commands again. */
-const SILENT_CONNECTION = 'Set socketTimeout on the ioredis client, so that it replaces a silent connection';
+const SOCKET_TIMEOUT_HINT =
+  'Set socketTimeout on the ioredis client, so that it replaces a silent connection';
 
 export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: number): RedisCalls {
-  const isConnected = connection(redis, clock, timeoutMs);
+  const isConnected = connectionWaiter(redis, clock, timeoutMs);
   const { socketTimeout } =
     (redis.isCluster ? (redis as Cluster).options.redisOptions : (redis as Redis).options) ?? {};
-  const advice = socketTimeout === undefined ? `. ${SILENT_CONNECTION}` : '';
-  const timedOut = (): Error =>
+  const advice = socketTimeout === undefined ? `. ${SOCKET_TIMEOUT_HINT}` : '';
+  const createTimeoutError = (): Error =>
     storeUnavailable(`Redis did not reply within ${timeoutMs} ms; the command may still have run${advice}`);
-  let most = redis.isCluster ? 1 : MOST_KEYS;
+  let maxKeys = redis.isCluster ? 1 : MAX_KEYS_PER_COMMAND;
 
   const send = async (batch: Batch): Promise<void> => {
     const { calls } = batch;
-    const within = budget(clock, timeoutMs, timedOut);
+    const withinBudget = budget(clock, timeoutMs, createTimeoutError);
     try {
       if (redis.status !== 'ready' && !(await isConnected())) {
         throw unavailable(
           `the connection is "${redis.status}"; check that Redis runs at the client's address`,
         );
       }
-      const replies = await within(() => evaluate(redis, batch));
+      const replies = await withinBudget(() => evaluate(redis, batch));
       if (!Array.isArray(replies) || replies.length !== calls.length) {
         throw unavailable(`a script for ${calls.length} keys returned ${JSON.stringify(replies)}`);
       }
@@ -64,16 +65,16 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
     } catch (error) {
       if (calls.length > 1 && codeOf(error) === 'CROSSSLOT') {
         // A cluster behind a proxy. The script was refused as a whole.
-        most = 1;
+        maxKeys = 1;
         for (const call of calls) void send({ ...batch, calls: [call] });
         return;
       }
       for (const { reject } of calls) reject(unavailable(error));
     }
   };
-  const ask = turnBatch<Asking, unknown>(atTicksEnd, (asked) => {
+  const enqueueCall = tickBatch<ScriptCall, unknown>(flushAtTickEnd, (pendingCalls) => {
     const batches = new Map<string, Batch>();
-    for (const { item, answer } of asked) {
+    for (const { item, answer } of pendingCalls) {
       const { script, shared } = item;
       const name = `${script.name} ${shared.join(' ')}`;
       const batch = batches.get(name) ?? { script, shared, calls: [] };
@@ -82,30 +83,30 @@ export function redisCalls(redis: Redis | Cluster, clock: Clock, timeoutMs: numb
     }
     for (const batch of batches.values()) {
       const { calls } = batch;
-      for (let from = 0; from < calls.length; from += most) {
-        void send(calls.length <= most ? batch : { ...batch, calls: calls.slice(from, from + most) });
+      for (let from = 0; from < calls.length; from += maxKeys) {
+        void send(calls.length <= maxKeys ? batch : { ...batch, calls: calls.slice(from, from + maxKeys) });
       }
     }
   });
-  return (script, shared, key, argument, record) => ask({ script, shared, key, argument, record });
+  return (script, shared, key, argument, record) => enqueueCall({ script, shared, key, argument, record });
 }
 
 /** Flushes after all pending microtasks, so that the deliveries resumed by one reply share the next command. */
-const atTicksEnd = (flush: () => void): void => process.nextTick(flush);
+const flushAtTickEnd = (flush: () => void): void => process.nextTick(flush);
 
 async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch): Promise<unknown> {
-  const rest: (string | number | Buffer)[] = calls.map(({ key }) => key);
-  rest.push(...shared);
+  const args: (string | number | Buffer)[] = calls.map(({ key }) => key);
+  args.push(...shared);
   const records: Buffer[] = [];
   for (const { record } of calls) if (record !== undefined) records.push(record);
-  if (records.length > 0) rest.push(Buffer.concat(records));
-  for (const { argument } of calls) rest.push(argument);
+  if (records.length > 0) args.push(Buffer.concat(records));
+  for (const { argument } of calls) args.push(argument);
   try {
-    return await redis.evalsha(script.sha, calls.length, ...rest);
+    return await redis.evalsha(script.sha, calls.length, ...args);
   } catch (error) {
     // The server does not know the script yet, or has been restarted. It has then done nothing.
     if (codeOf(error) !== 'NOSCRIPT') throw error;
-    return redis.eval(script.source, calls.length, ...rest);
+    return redis.eval(script.source, calls.length, ...args);
   }
 }
 
@@ -113,7 +114,7 @@ async function evaluate(redis: Redis | Cluster, { script, shared, calls }: Batch
  * Waits for the connection. All waiters share one pair of listeners. A lazy client is connected here, because a
  * command would otherwise go to its offline queue.
  */
-function connection(redis: Redis | Cluster, clock: Clock, timeoutMs: number): () => Promise<boolean> {
+function connectionWaiter(redis: Redis | Cluster, clock: Clock, timeoutMs: number): () => Promise<boolean> {
   let change: AbortController | undefined;
   const nextChange = (): AbortSignal => {
     if (change !== undefined) return change.signal;

@@ -49,7 +49,7 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
   let nextReady = Promise.withResolvers<Client>();
   let isClosed = false;
 
-  const announce = (redis: Client): void => {
+  const notifyReady = (redis: Client): void => {
     nextReady.resolve(redis);
     nextReady = Promise.withResolvers();
     onReady?.(redis);
@@ -57,22 +57,22 @@ export function connectRedis(url: string, options: RedisConnectionOptions): Redi
   const chooseClient = async (): Promise<void> => {
     const isCluster = await hasOtherNodes(seed);
     if (isClosed || current?.isCluster === true) return;
-    if (!isCluster) return announce((current = seed));
+    if (!isCluster) return notifyReady((current = seed));
     const cluster = clusterOf(seed, socketMs);
     cluster.on('error', onError).on('node error', onError);
-    cluster.on('ready', () => announce(cluster));
+    cluster.on('ready', () => notifyReady(cluster));
     seed.disconnect();
     current = cluster;
   };
   // If the connection breaks during the check, the next `ready` repeats it.
   seed.on('error', onError).on('ready', () => void chooseClient().catch(onError));
 
-  const notConnected = (): Error =>
+  const notConnectedError = (): Error =>
     unavailable(`the connection is "${(current ?? seed).status}"; check that Redis runs at REDIS_URL`);
   const client = async (): Promise<Client> =>
     current?.status === 'ready'
       ? current
-      : withTimeLimit(clock, callMs, () => nextReady.promise, notConnected);
+      : withTimeLimit(clock, callMs, () => nextReady.promise, notConnectedError);
 
   return {
     client,

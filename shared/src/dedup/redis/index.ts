@@ -27,7 +27,7 @@ export type RedisClaimsOptions = Readonly<{
   clock?: Clock;
 }>;
 
-const aRedis = port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)');
+const checkRedisClient = port(['evalsha', 'eval', 'once'], 'an ioredis client, for example new Redis(url)');
 
 type Claimed = Extract<ClaimAnswer, { kind: 'claimed' }>;
 
@@ -54,7 +54,7 @@ export type RedisLookOptions = Readonly<{
  * const once = dedup(redisClaims(redis, { callTimeout: '2s' }));
  */
 export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions = {}): ClaimStore {
-  aRedis('redis', redis);
+  checkRedisClient('redis', redis);
   checkOptions<RedisClaimsOptions>(options, {
     prefix: text,
     callTimeout: durationFrom('1ms'),
@@ -69,19 +69,19 @@ export function redisClaims(redis: Redis | Cluster, options: RedisClaimsOptions 
     async claim(request) {
       const { key, owner, leaseMs, mayTakeOver } = request;
       const shared = [leaseMs, mayTakeOver ? 1 : 0];
-      return answerOf(await call(CLAIM, shared, recordKey(prefix, key), owner), request);
+      return parseClaimReply(await call(CLAIM, shared, recordKey(prefix, key), owner), request);
     },
     async renew(held, nonce) {
       const { key, owner, leaseMs } = held.request;
-      const answer = await call(RENEW, [leaseMs], recordKey(prefix, key), owner);
-      return Number(answer) === 1 ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
+      const reply = await call(RENEW, [leaseMs], recordKey(prefix, key), owner);
+      return Number(reply) === 1 ? { kind: 'renewed', held, nonce } : { kind: 'lost' };
     },
     async complete({ request, revision }) {
       const { key, owner, fingerprint, retentionMs, messageId } = request;
       const record = recordOf(owner, revision, fingerprint, messageId);
       const claim = claimValue(owner, revision);
-      const answer = await call(COMPLETE, [retentionMs], recordKey(prefix, key), claim, record);
-      return Number(answer) === 1 ? 'completed' : 'stolen';
+      const reply = await call(COMPLETE, [retentionMs], recordKey(prefix, key), claim, record);
+      return Number(reply) === 1 ? 'completed' : 'stolen';
     },
     async release({ request }) {
       await call(RELEASE, [], recordKey(prefix, request.key), request.owner);
@@ -135,36 +135,38 @@ export async function evictionPolicy(
  */
 export function redisTls(url: string): Pick<RedisOptions, 'tls'> {
   text('url', url);
-  return url.startsWith('rediss:') ? { tls: { checkServerIdentity: namesTheHost } } : {};
+  return url.startsWith('rediss:') ? { tls: { checkServerIdentity: checkHostName } } : {};
 }
 
 /**
  * Runs Node's host name check, and falls back to the common name. Memorystore does not document whether its
  * certificates have a subject alternative name. Node has already verified the signature.
  */
-function namesTheHost(host: string, certificate: PeerCertificate): Error | undefined {
+function checkHostName(host: string, certificate: PeerCertificate): Error | undefined {
   const error = checkServerIdentity(host, certificate);
   return error !== undefined && certificate.subject.CN === host ? undefined : error;
 }
 
-function answerOf(reply: unknown, request: ClaimRequest): ClaimAnswer {
+function parseClaimReply(reply: unknown, request: ClaimRequest): ClaimAnswer {
   // The usual reply is only the token.
-  if (!Array.isArray(reply)) return claimedBy(request, String(reply), false);
+  if (!Array.isArray(reply)) return toClaimed(request, String(reply), false);
   const [kind = '', first = '', second = '', third = ''] = reply as readonly string[];
   switch (kind) {
     case 'recovered':
     case 'adopted':
       return {
-        ...claimedBy(request, first, kind === 'adopted'),
+        ...toClaimed(request, first, kind === 'adopted'),
         ...(kind === 'recovered' && { recovered: true }),
       };
     case 'busy':
       return { kind: 'inProgress', remainingMs: Math.max(0, Number(first)) };
     case 'done': {
-      const known = first === 'packed' ? fingerprintOf(second) : second;
+      const storedFingerprint = first === 'packed' ? fingerprintOf(second) : second;
       const isSame =
-        first === 'packed' ? request.fingerprint.startsWith(known) : request.fingerprint === known;
-      const fingerprint = isSame ? request.fingerprint : known;
+        first === 'packed'
+          ? request.fingerprint.startsWith(storedFingerprint)
+          : request.fingerprint === storedFingerprint;
+      const fingerprint = isSame ? request.fingerprint : storedFingerprint;
       return { kind: isSame ? 'duplicate' : 'conflict', fingerprint, messageId: third };
     }
     case 'unrecognised':
@@ -175,7 +177,7 @@ function answerOf(reply: unknown, request: ClaimRequest): ClaimAnswer {
 }
 
 /** The token serves as the revision, because the completed record stores it. */
-const claimedBy = (request: ClaimRequest, token: string, adopted: boolean): Claimed => ({
+const toClaimed = (request: ClaimRequest, token: string, adopted: boolean): Claimed => ({
   kind: 'claimed',
   held: { request, revision: token },
   fencingToken: token,

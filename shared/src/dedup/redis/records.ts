@@ -12,49 +12,50 @@
  */
 
 /** Matches a result of `hashOf`. Other values are stored in full, because they may differ only at the end. */
-const HASH = /^[\w-]{43}$/;
+const HASH_PATTERN = /^[\w-]{43}$/;
 /** The stored length of a hashed key, which is 132 bits. */
 const KEY_LENGTH = 22;
 /** The stored length of a hashed fingerprint, which is 72 bits. */
 const FINGERPRINT_LENGTH = 12;
 /** The size of a packed record's format byte, token and fingerprint. */
-const HEAD_BYTES = 12;
+const HEADER_BYTES = 12;
 
 export const recordKey = (prefix: string, key: string): string =>
-  prefix + (HASH.test(key) ? key.slice(0, KEY_LENGTH) : key);
+  prefix + (HASH_PATTERN.test(key) ? key.slice(0, KEY_LENGTH) : key);
 
 /** As the script CLAIM writes it. */
 export const claimValue = (owner: string, token: string): string => `2c${owner} ${token}`;
 
 /** A completed record, after its length in two bytes. */
 export function recordOf(owner: string, token: string, fingerprint: string, messageId: string): Buffer {
-  if (!HASH.test(fingerprint)) return measured(`2d${owner} ${token} ${fingerprint} ${messageId}`);
-  const form = formOf(messageId);
-  if (form === 3) {
-    const record = measured(`${' '.repeat(HEAD_BYTES)}${messageId}`);
-    head(record, form, token, fingerprint);
+  if (!HASH_PATTERN.test(fingerprint))
+    return withLengthPrefix(`2d${owner} ${token} ${fingerprint} ${messageId}`);
+  const format = idFormatOf(messageId);
+  if (format === 3) {
+    const record = withLengthPrefix(`${' '.repeat(HEADER_BYTES)}${messageId}`);
+    writeHeader(record, format, token, fingerprint);
     return record;
   }
-  const bytes = HEAD_BYTES + (form === 1 ? 9 : 16);
+  const bytes = HEADER_BYTES + (format === 1 ? 9 : 16);
   const record = Buffer.allocUnsafe(2 + bytes);
   record.writeUInt16BE(bytes);
-  head(record, form, token, fingerprint);
-  if (form === 1) {
-    record.writeUIntBE(Number(messageId.slice(0, -9)), 2 + HEAD_BYTES, 5);
-    record.writeUInt32BE(Number(messageId.slice(-9)), 7 + HEAD_BYTES);
+  writeHeader(record, format, token, fingerprint);
+  if (format === 1) {
+    record.writeUIntBE(Number(messageId.slice(0, -9)), 2 + HEADER_BYTES, 5);
+    record.writeUInt32BE(Number(messageId.slice(-9)), 7 + HEADER_BYTES);
   } else {
-    record.write(messageId.replaceAll('-', ''), 2 + HEAD_BYTES, 'hex');
+    record.write(messageId.replaceAll('-', ''), 2 + HEADER_BYTES, 'hex');
   }
   return record;
 }
 
-function head(record: Buffer, form: number, token: string, fingerprint: string): void {
-  record.writeUInt8(form, 2);
+function writeHeader(record: Buffer, format: number, token: string, fingerprint: string): void {
+  record.writeUInt8(format, 2);
   record.writeUInt16BE(Number(token) % 65_536, 3);
   record.write(fingerprint.slice(0, FINGERPRINT_LENGTH), 5, 'base64url');
 }
 
-function measured(text: string): Buffer {
+function withLengthPrefix(text: string): Buffer {
   const bytes = Buffer.byteLength(text, 'utf8');
   const record = Buffer.allocUnsafe(2 + bytes);
   record.writeUInt16BE(bytes);
@@ -62,7 +63,7 @@ function measured(text: string): Buffer {
   return record;
 }
 
-function formOf(messageId: string): 1 | 2 | 3 {
+function idFormatOf(messageId: string): 1 | 2 | 3 {
   if (/^[1-9][0-9]{0,18}$/.test(messageId)) return 1;
   return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(messageId) ? 2 : 3;
 }
@@ -74,7 +75,7 @@ export const fingerprintOf = (bits: string): string => Buffer.from(bits, 'hex').
  * In Lua: `read` a key → 'absent' | 'unrecognised' what | 'c' owner token (of the lease left, ms) | 'd' owner
  * fingerprint ID | 'packed' value; what a packed value holds, and whether it is of a token.
  */
-export const READING = `
+export const READ_RECORD_LUA = `
 local function read(key)
   local value = redis.pcall('GET', key)
   if not value then return 'absent' end

@@ -10,7 +10,7 @@
  * extra command.
  */
 import { createHash } from 'node:crypto';
-import { READING } from './records.ts';
+import { READ_RECORD_LUA } from './records.ts';
 
 export type Script = Readonly<{ name: string; source: string; sha: string }>;
 
@@ -108,7 +108,7 @@ end
  * Changes nothing. `ms` is how long the lease or the record still counts.
  * → absent | unrecognised what | claimed ms owner token | whole ms fingerprint ID | packed ms fingerprint ID
  */
-export const LOOK = script(
+export const INSPECT = script(
   'look',
   0,
   `
@@ -122,12 +122,12 @@ end
 `,
 );
 
-/** `body` defines the Lua function for one key. The first `shared` arguments apply to all keys. */
-function script(name: string, shared: number, body: string): Script {
+/** `body` defines the Lua function for one key. The first `sharedArgumentCount` arguments apply to all keys. */
+function script(name: string, sharedArgumentCount: number, body: string): Script {
   const source = `local LINGER = ${LINGER_MS}
-${READING}${body}
+${READ_RECORD_LUA}${body}
 local answers = {}
-for i, key in ipairs(KEYS) do answers[i] = one(key, ARGV[${shared} + i]) end
+for i, key in ipairs(KEYS) do answers[i] = one(key, ARGV[${sharedArgumentCount} + i]) end
 return answers
 `;
   return { name, source, sha: createHash('sha1').update(source).digest('hex') };

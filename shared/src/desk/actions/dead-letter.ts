@@ -5,79 +5,79 @@
  * submitted twice sends the message once.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
-import { PermanentError, refusedAs } from '../../core/errors.ts';
+import { PermanentError, describedOptionError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
-import { type Action, action, type Actor, seesData } from '../core/action.ts';
-import { type Desk, notPossible } from '../core/desk.ts';
+import { type Action, action, type Actor, canSeeData } from '../core/action.ts';
+import { type Desk, notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import type { Stored } from '../core/records.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import { link, links } from '../core/view.ts';
-import { discard, edit, editOf, restore } from '../dead-letters/changes.ts';
+import { discard, edit, parseEdit, restore } from '../dead-letters/changes.ts';
 import {
   applyEdit,
   type DeadLetter,
   deadLetterId,
   deadLetterWrites,
-  ENDED_KEPT_MS,
+  CLOSED_RETENTION_MS,
   findDeadLetter,
-  messageOf,
+  readEditedMessage,
   readDeadLetter,
 } from '../dead-letters/dead-letter.ts';
 import {
   dryRun,
   isIncluded,
-  type Judged,
-  OPTIONS,
-  type Options,
+  type Prediction,
+  RETRY_OPTIONS,
+  type RetryOptions,
   relaunch,
 } from '../dead-letters/relaunch.ts';
-import { ID } from '../dead-letters/selection.ts';
+import { DEAD_LETTER_ID } from '../dead-letters/selection.ts';
 import {
   attributeLines,
   ORIGIN_ATTRIBUTES,
   MAX_EDITABLE_BYTES,
   predictionText,
 } from '../dead-letters/show.ts';
-import { draft } from '../plans/draft.ts';
-import type { Kind } from '../plans/kind.ts';
+import { draftPlan } from '../plans/draft.ts';
+import type { PlanKind } from '../plans/kind.ts';
 import { progressOf, readChunk } from '../plans/plan.ts';
-import type { Report } from './plan-report.ts';
+import type { PlanReport } from './plan-report.ts';
 import { applySingle } from './plans.ts';
 
 /** `plan` is absent if an earlier request has made the change already. */
-type Result = Readonly<{ id: string; plan?: Report }>;
-type Step = Readonly<{ desk: Desk; actor: Actor; reason: string }>;
+type Result = Readonly<{ id: string; plan?: PlanReport }>;
+type ChangeContext = Readonly<{ desk: Desk; actor: Actor; reason: string }>;
 
-const COMMON = {
+const COMMON_PARAMETERS = {
   reason: parameter.advanced(
     parameter.withDefault(parameter.text('a note for the audit log'), 'single dead letter'),
   ),
   version: parameter.advanced(parameter.text('act only if the dead letter still has this version')),
-  ...OPTIONS,
+  ...RETRY_OPTIONS,
 } as const;
 
-const outcome = ({ plan }: Result): string =>
+const describeResult = ({ plan }: Result): string =>
   plan === undefined
     ? 'nothing changed: it was done already'
     : `${plan.action}, plan ${plan.id}: ${progressOf(plan)}`;
 
-const ONE_STEP = {
+const SINGLE_CHANGE_DEFAULTS = {
   operand: 'id',
-  outcome,
+  outcome: describeResult,
   view: (result: Result) => [
-    { kind: 'text', text: outcome(result) } as const,
+    { kind: 'text', text: describeResult(result) } as const,
     links(link('Show the result', 'dead-letters show', { id: result.id })),
   ],
   next: ({ id }: Result) => ({ action: 'dead-letters show', input: { id } }),
   exitCode: ({ plan }: Result) => Number(plan !== undefined && plan.counts.failed + plan.counts.changed > 0),
 } as const;
 
-const hasChanged = (id: string): PermanentError =>
-  notPossible(`Dead letter ${id} has changed since you opened it, so nothing was done. Open it again.`);
+const staleVersionError = (id: string): PermanentError =>
+  notPossibleError(`Dead letter ${id} has changed since you opened it, so nothing was done. Open it again.`);
 
 /** Returns undefined for a repeated request: the dead letter has left `state` since the caller saw `version`. */
-async function readIn(
+async function readDeadLetterInState(
   { records }: Desk,
   id: string,
   state: DeadLetter['state'],
@@ -86,57 +86,58 @@ async function readIn(
   const stored = await readDeadLetter(records, id);
   const isStale = version !== undefined && version !== stored.version;
   if (stored.value.state === state) {
-    if (isStale) throw hasChanged(id);
+    if (isStale) throw staleVersionError(id);
     return stored;
   }
   if (isStale) return undefined;
-  throw notPossible(
+  throw notPossibleError(
     `Dead letter ${id} is ${stored.value.state}, but this action needs one that is ${state}.`,
   );
 }
 
 async function runPlan(
-  { desk, actor, reason }: Step,
-  kind: Kind,
+  { desk, actor, reason }: ChangeContext,
+  kind: PlanKind,
   { id, version }: Stored<DeadLetter>,
-  given: object = {},
+  extraInput: object = {},
 ): Promise<Result> {
   // One message is no load, so its plan does not wait for live traffic.
-  const { maxLiveAge: _, ...input } = parameter.parseInput(kind.parameters, { ...given, ids: id });
-  const plan = await draft(desk, kind, input, actor);
+  const { maxLiveAge: _, ...input } = parameter.parseInput(kind.parameters, { ...extraInput, ids: id });
+  const plan = await draftPlan(desk, kind, input, actor);
   const [item] = await readChunk(desk.records, plan, 0);
-  if (item?.version !== version) throw hasChanged(id);
+  if (item?.version !== version) throw staleVersionError(id);
   if (item.status === 'excluded')
-    throw notPossible(`Nothing was done. ${kind.classes[item.class]} ${item.note ?? ''}`.trim());
+    throw notPossibleError(`Nothing was done. ${kind.classes[item.class]} ${item.note ?? ''}`.trim());
   return { id, plan: await applySingle(desk, actor, plan.id, reason) };
 }
 
 /** Rejects if the retry would not send the message. Otherwise returns the input of its plan. */
-async function checkRetry(desk: Desk, letter: DeadLetter, message: Message, options: Options) {
-  const judged: Judged = await dryRun(desk, letter, message, options);
-  if (!isIncluded(judged, options)) throw notPossible(`The message was not sent. ${predictionText(judged)}`);
+async function checkRetry(desk: Desk, letter: DeadLetter, message: Message, options: RetryOptions) {
+  const prediction: Prediction = await dryRun(desk, letter, message, options);
+  if (!isIncluded(prediction, options))
+    throw notPossibleError(`The message was not sent. ${predictionText(prediction)}`);
   return options;
 }
 
 const resolve = action({
-  ...ONE_STEP,
+  ...SINGLE_CHANGE_DEFAULTS,
   name: 'dead-letters resolve',
   title: 'Resolve a dead letter',
   summary: 'Retries, discards or restores one dead letter immediately.',
   role: 'operator',
   parameters: {
-    id: ID,
+    id: DEAD_LETTER_ID,
     by: parameter.withDefault(parameter.choice('what to do', ['retry', 'discard', 'restore']), 'retry'),
-    ...COMMON,
+    ...COMMON_PARAMETERS,
   },
   async run(desk, { id, by, reason, version, delay = 'original', ...options }, actor): Promise<Result> {
-    const stored = await readIn(desk, id, by === 'restore' ? 'discarded' : 'open', version);
+    const stored = await readDeadLetterInState(desk, id, by === 'restore' ? 'discarded' : 'open', version);
     if (stored === undefined) return { id };
-    const step = { desk, actor, reason };
-    if (by !== 'retry') return runPlan(step, by === 'discard' ? discard : restore, stored);
-    const message = await messageOf(desk.records, stored.value);
+    const context = { desk, actor, reason };
+    if (by !== 'retry') return runPlan(context, by === 'discard' ? discard : restore, stored);
+    const message = await readEditedMessage(desk.records, stored.value);
     return runPlan(
-      step,
+      context,
       relaunch,
       stored,
       await checkRetry(desk, stored.value, message, { ...options, delay }),
@@ -145,69 +146,76 @@ const resolve = action({
 });
 
 const fix = action({
-  ...ONE_STEP,
+  ...SINGLE_CHANGE_DEFAULTS,
   name: 'dead-letters fix',
   title: 'Edit and retry',
   summary:
     'Changes the attributes or data of one dead letter and retries it immediately. The original is kept.',
   role: 'editor',
   parameters: {
-    id: ID,
+    id: DEAD_LETTER_ID,
     data: parameter.bytes('the data to send, at most 64 KiB', MAX_EDITABLE_BYTES),
     attributes: parameter.list('all attributes to send, as NAME=VALUE'),
-    ...COMMON,
+    ...COMMON_PARAMETERS,
   },
-  async run(desk, { id, attributes, data, reason, version, ...given }, actor): Promise<Result> {
-    if (!seesData(actor))
+  async run(desk, { id, attributes, data, reason, version, ...retryOptions }, actor): Promise<Result> {
+    if (!canSeeData(actor))
       throw new PermanentError('DESK_FORBIDDEN', 'You cannot edit a message whose content Desk hides.');
-    let stored = await readIn(desk, id, 'open', version);
+    let stored = await readDeadLetterInState(desk, id, 'open', version);
     if (stored === undefined) return { id };
-    const step = { desk, actor, reason };
-    const before = await messageOf(desk.records, stored.value);
-    const changes = changesTo(before, attributes);
-    const own = changes && editOf({ ...changes, newDedupIds: false });
-    const after = { ...(own ? applyEdit(before, own) : before), data: data ?? before.data };
+    const context = { desk, actor, reason };
+    const before = await readEditedMessage(desk.records, stored.value);
+    const changes = diffAttributes(before, attributes);
+    const attributeEdit = changes && parseEdit({ ...changes, newDedupIds: false });
+    const after = {
+      ...(attributeEdit ? applyEdit(before, attributeEdit) : before),
+      data: data ?? before.data,
+    };
     const hasNewData = !after.data.equals(before.data);
-    if (own === undefined && !hasNewData)
-      throw refusedAs('The edit', 'empty', 'a change to the attributes or the data');
+    if (attributeEdit === undefined && !hasNewData)
+      throw describedOptionError('The edit', 'empty', 'a change to the attributes or the data');
 
     // Nothing is stored unless the edited message would be sent.
-    const delay = given.delay ?? (own?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');
+    const delay =
+      retryOptions.delay ?? (attributeEdit?.set[ATTRIBUTE.delay] === undefined ? 'original' : 'restart');
     const edited = { ...stored.value, edits: [{ plan: '', set: {}, unset: [] }] };
-    const input = await checkRetry(desk, edited, after, { ...given, delay });
+    const input = await checkRetry(desk, edited, after, { ...retryOptions, delay });
     if (hasNewData) {
       // The copy has the original's reason but no edits, which the dry run would take for an unchanged message.
-      return runPlan(step, relaunch, await replaceByCopy(desk, stored, after), { ...input, force: true });
+      return runPlan(context, relaunch, await replaceWithCopy(desk, stored, after), {
+        ...input,
+        force: true,
+      });
     }
-    const { plan } = await runPlan(step, edit, stored, changes);
+    const { plan } = await runPlan(context, edit, stored, changes);
     if (plan?.state === 'running')
-      throw notPossible(
+      throw notPossibleError(
         `The edit is still running as plan ${plan.id}. Retry the dead letter when it is done.`,
       );
     stored = await readDeadLetter(desk.records, id);
-    if (stored.value.plan !== plan?.id) throw hasChanged(id);
-    return runPlan(step, relaunch, stored, input);
+    if (stored.value.plan !== plan?.id) throw staleVersionError(id);
+    return runPlan(context, relaunch, stored, input);
   },
 });
 
 /** Compares whole lines, so an unchanged attribute stays as it is even if its name contains "=". */
-function changesTo(message: Message, lines: readonly string[]) {
+function diffAttributes(message: Message, lines: readonly string[]) {
   if (lines.length === 0) return undefined;
   const current = attributeLines(message);
   const set = lines.filter((line) => !current.includes(line));
-  const kept = [
+  const protectedNames = [
     ...Object.keys(parameter.parseAttributes('attributes', set)),
     ATTRIBUTE.dedupId,
     ...ORIGIN_ATTRIBUTES,
   ];
   const unset = Object.entries(message.attributes)
-    .filter(([name, value]) => !lines.includes(`${name}=${value}`) && !kept.includes(name))
+    .filter(([name, value]) => !lines.includes(`${name}=${value}`) && !protectedNames.includes(name))
     .map(([name]) => name);
   return set.length + unset.length === 0 ? undefined : { set, unset };
 }
 
 /** A stored message never changes, so new data becomes a dead letter of its own. One commit also discards the original. */
-async function replaceByCopy(
+async function replaceWithCopy(
   { records, clock }: Desk,
   original: Stored<DeadLetter>,
   message: Message,
@@ -215,18 +223,19 @@ async function replaceByCopy(
   const { plan: _, ...letter } = original.value;
   const id = deadLetterId(letter.consumer, message);
   if ((await findDeadLetter(records, id)) !== undefined)
-    throw notPossible(`Dead letter ${id} already has this content. Retry that one.`);
+    throw notPossibleError(`Dead letter ${id} already has this content. Retry that one.`);
   const nowMs = clock.now();
   const { bytes, parts } = await storeParts(
     records,
-    { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS },
+    { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_RETENTION_MS },
     message,
   );
   const copy = { ...letter, id, parts, edits: [], dataBytes: message.data.length };
-  const [own, ...ofParts] = deadLetterWrites(copy, 'absent', nowMs);
+  const [mainWrite, ...partWrites] = deadLetterWrites(copy, 'absent', nowMs);
   const discarded = deadLetterWrites({ ...letter, state: 'discarded' }, original.version, nowMs);
-  if (!(await records.commit([{ ...own, bytes }, ...ofParts, ...discarded]))) throw hasChanged(original.id);
+  if (!(await records.commit([{ ...mainWrite, bytes }, ...partWrites, ...discarded])))
+    throw staleVersionError(original.id);
   return readDeadLetter(records, id);
 }
 
-export const DEAD_LETTER_STEPS: readonly Action[] = [resolve, fix];
+export const SINGLE_DEAD_LETTER_ACTIONS: readonly Action[] = [resolve, fix];

@@ -5,12 +5,12 @@ import * as parameter from '../core/parameters.ts';
 import { type Block, link, links, type View } from '../core/view.ts';
 import { functionsOf } from '../core/deployment.ts';
 import { diagnose, type Finding, hasPassed, STATUSES } from '../diagnosis/doctor.ts';
-import { readTraffic, rounded, type Traffic } from '../core/traffic.ts';
-import { type Proof, proveWindows } from '../diagnosis/timeout-check.ts';
+import { readTraffic, roundToTenth, type Traffic } from '../core/traffic.ts';
+import { type TimeoutReport, checkConsumerTimeouts } from '../diagnosis/timeout-check.ts';
 
 const consumer = parameter.text('only this function or subscriber');
 
-export const windows = action({
+export const timeoutsAction = action({
   name: 'windows',
   title: 'Timeouts',
   summary: 'Checks that your timeouts, leases and retention periods do not conflict.',
@@ -22,8 +22,10 @@ export const windows = action({
     consumer,
   },
   async run(desk, input) {
-    const asked = functionsOf(desk.description, input.consumer);
-    const functions = await Promise.all(asked.map((described) => proveWindows(desk, described, input.live)));
+    const selectedFunctions = functionsOf(desk.description, input.consumer);
+    const functions = await Promise.all(
+      selectedFunctions.map((consumerConfig) => checkConsumerTimeouts(desk, consumerConfig, input.live)),
+    );
     return { fit: functions.every(({ verdict }) => verdict === 'fit'), functions };
   },
   view: ({ fit, functions }, input) => [
@@ -35,8 +37,8 @@ export const windows = action({
     },
     links(!input.live && link('Check the live settings', 'windows', { ...input, live: true })),
     ...functions
-      .toSorted((one, other) => Number(one.verdict === 'fit') - Number(other.verdict === 'fit'))
-      .flatMap((proof) => windowBlocks(proof, input.live || input.consumer !== undefined)),
+      .toSorted((a, b) => Number(a.verdict === 'fit') - Number(b.verdict === 'fit'))
+      .flatMap((report) => timeoutBlocks(report, input.live || input.consumer !== undefined)),
   ],
   exitCode: ({ fit }) => (fit ? 0 : 1),
 });
@@ -61,10 +63,13 @@ const LABELS: Readonly<Partial<Record<string, string>>> = {
   'twice the p99 of a delivery': 'twice the p99 handling time',
 } satisfies Partial<Record<Quantity, string>>;
 
-const describeValue = ({ name, value, from }: Proof['inequalities'][number]['left']): string =>
+const describeValue = ({ name, value, from }: TimeoutReport['inequalities'][number]['left']): string =>
   `${LABELS[name] ?? name} ${value} (${from})`;
 
-const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof, isOpen: boolean): View => [
+const timeoutBlocks = (
+  { consumer: name, verdict, inequalities, unread }: TimeoutReport,
+  isOpen: boolean,
+): View => [
   {
     kind: 'table',
     title: name,
@@ -84,7 +89,7 @@ const windowBlocks = ({ consumer: name, verdict, inequalities, unread }: Proof, 
       incident !== undefined && { kind: 'text', text: { text: incident, isIncident: true } },
     ],
   ),
-  ...unread.map((why): Block => ({ kind: 'text', text: `Not checked: ${why.text}` })),
+  ...unread.map((reason): Block => ({ kind: 'text', text: `Not checked: ${reason.text}` })),
 ];
 
 const TONES = { fail: 'error', warn: 'warning' } as const;
@@ -110,7 +115,7 @@ export const problemBlocks = (findings: readonly Finding[]): View =>
   });
 
 /** `2 fail, 40 ok`. */
-export const tallyOf = (findings: readonly Finding[]): string =>
+export const summarizeFindings = (findings: readonly Finding[]): string =>
   STATUSES.flatMap((status) => {
     const { length } = findings.filter((finding) => finding.status === status);
     return length === 0 ? [] : [`${length} ${status}`];
@@ -127,7 +132,7 @@ export const doctor = action({
   run: (desk, input) => diagnose(desk, input.consumer),
   view({ at, findings }, input) {
     const isHealthy = hasPassed({ at, findings }) && findings.every(({ status }) => status !== 'warn');
-    const text = `Checks: ${tallyOf(findings) || 'none apply'}.`;
+    const text = `Checks: ${summarizeFindings(findings) || 'none apply'}.`;
     return [
       { kind: 'text', text: isHealthy ? { tone: 'good', text: `No problems found. ${text}` } : text },
       ...problemBlocks(findings),
@@ -180,10 +185,11 @@ export const traffic = action({
     consumer,
   },
   run: readTraffic,
-  view: (read) => read.functions.map((one) => trafficBlock(one, read)),
+  view: (trafficReport) =>
+    trafficReport.functions.map((consumerTraffic) => trafficBlock(consumerTraffic, trafficReport)),
 });
 
-const BACKLOG_STEPS = { text: 'docs/incidents/backlog.md', isIncident: true } as const;
+const BACKLOG_RUNBOOK = { text: 'docs/incidents/backlog.md', isIncident: true } as const;
 
 const trafficBlock = (
   { consumer: title, series, thresholds }: Traffic['functions'][number],
@@ -195,14 +201,14 @@ const trafficBlock = (
     ...thresholds
       .filter(({ state }) => state !== 'within')
       .map(({ state, text }) => (state === 'crossed' ? ({ tone: 'error', text } as const) : text)),
-    ...(thresholds.some(({ state }) => state === 'crossed') ? [BACKLOG_STEPS] : []),
+    ...(thresholds.some(({ state }) => state === 'crossed') ? [BACKLOG_RUNBOOK] : []),
   ],
   fromMs,
   toMs,
   charts: series
     .filter(({ points, unknown }) => points.length > 0 || unknown !== undefined)
     .map(({ title: name, unit, points, threshold, unknown }) => {
-      const values = points.map(([, value]) => rounded(value));
+      const values = points.map(([, value]) => roundToTenth(value));
       const summary = unknown ?? `latest ${values.at(-1)}, highest ${Math.max(...values)} ${unit}`;
       return { title: name, summary, points, threshold };
     }),

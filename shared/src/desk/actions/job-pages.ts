@@ -1,9 +1,9 @@
 /** The list of jobs by state, and the page of one job. */
-import { refused } from '../../core/errors.ts';
+import { optionError } from '../../core/errors.ts';
 import { isJobId, type JobError, type JobState } from '../../jobs/job.ts';
-import { type DeadJob, type Depths, LOG_RETENTION_MS, MOST_COUNTED } from '../../jobs/job-store.ts';
+import { type DeadJob, type Depths, LOG_RETENTION_MS, MAX_JOB_COUNT } from '../../jobs/job-store.ts';
 import { displayablePayload, type FinishedJob, type JobView } from '../../jobs/job-views.ts';
-import { type Action, type Actor, action, seesData } from '../core/action.ts';
+import { type Action, type Actor, action, canSeeData } from '../core/action.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import {
@@ -12,12 +12,12 @@ import {
   link,
   links,
   nextPage,
-  onThisPage,
+  pageQualifier,
   type Table,
   type Values,
 } from '../core/view.ts';
 import { jobTimeline } from './job-timeline.ts';
-import { errorText, FILTER, listDead, NO_DATABASE, openJobs } from './jobs.ts';
+import { errorText, JOB_FILTER, listDead, MISSING_DATABASE_TEXT, openJobs } from './jobs.ts';
 import { jsonPreview } from './json-preview.ts';
 
 const STATES = ['dead', 'running', 'ready', 'waiting', 'done', 'cancelled'] as const;
@@ -35,12 +35,12 @@ const TONES: Readonly<Partial<Record<JobState, 'good' | 'warning' | 'error'>>> =
   cancelled: 'warning',
 };
 
-const RETENTION = `A done or cancelled job is kept for ${LOG_RETENTION_MS / 86_400_000} days, without its payload`;
+const RETENTION_NOTE = `A done or cancelled job is kept for ${LOG_RETENTION_MS / 86_400_000} days, without its payload`;
 
-const LIST = {
+const LIST_PARAMETERS = {
   state: parameter.withDefault(parameter.choice('only jobs in this state', STATES), 'dead'),
-  ...FILTER,
-  ...parameter.PAGE,
+  ...JOB_FILTER,
+  ...parameter.PAGINATION,
 } as const;
 
 type ListedJob = DeadJob | JobView | FinishedJob;
@@ -49,10 +49,14 @@ type JobPage = Readonly<{ jobs: readonly ListedJob[]; nextPageToken?: string | u
 const lastErrorOf = (job: ListedJob): JobError | undefined =>
   'reason' in job ? job.reason : 'error' in job ? job.error : undefined;
 
-async function listJobs(desk: Desk, input: parameter.InputOf<typeof LIST>, actor: Actor): Promise<JobPage> {
+async function listJobs(
+  desk: Desk,
+  input: parameter.InputOf<typeof LIST_PARAMETERS>,
+  actor: Actor,
+): Promise<JobPage> {
   const { state, role, error = '', pageSize, pageToken } = input;
   if (pageToken !== undefined && !isJobId(pageToken))
-    throw refused('pageToken', pageToken, 'the nextPageToken of the previous page');
+    throw optionError('pageToken', pageToken, 'the nextPageToken of the previous page');
   if (state === 'dead') {
     const { items, next } = await listDead(desk, input, {
       limit: pageSize,
@@ -60,7 +64,7 @@ async function listJobs(desk: Desk, input: parameter.InputOf<typeof LIST>, actor
     });
     const jobs = items.map((job) => ({
       ...job,
-      payload: seesData(actor) ? displayablePayload(job.payload) : 'hidden',
+      payload: canSeeData(actor) ? displayablePayload(job.payload) : 'hidden',
     }));
     return { jobs, nextPageToken: next };
   }
@@ -78,7 +82,7 @@ function stateLinks(current: JobState, role: string | undefined, counts: Depths 
   const labelOf = (state: JobState): string => {
     const count = state === 'done' || state === 'cancelled' ? undefined : counts?.[state];
     if (count === undefined) return LABELS[state];
-    return `${LABELS[state]} (${count >= MOST_COUNTED ? `${MOST_COUNTED - 1}+` : count})`;
+    return `${LABELS[state]} (${count >= MAX_JOB_COUNT ? `${MAX_JOB_COUNT - 1}+` : count})`;
   };
   return {
     kind: 'links',
@@ -103,7 +107,7 @@ function cellsOf(job: ListedJob): readonly Cell[] {
   return [job.runAt, `${job.attempts} of ${job.maxAttempts}`, errorText(job.error)];
 }
 
-const changesOf = (suffix: string, input: Values) => [
+const jobActionLinks = (suffix: string, input: Values) => [
   link(`Relaunch${suffix}`, 'jobs relaunch', input),
   link(`Discard${suffix}`, 'jobs discard', input),
 ];
@@ -114,7 +118,7 @@ const list = action({
   summary: 'Lists jobs by state, newest first. A dead job needs your attention.',
   role: 'viewer',
   isInMenu: true,
-  parameters: LIST,
+  parameters: LIST_PARAMETERS,
   async run(desk, input, actor) {
     if (desk.jobs === undefined)
       return { hasDatabase: false, counts: undefined, jobs: [], nextPageToken: undefined };
@@ -124,13 +128,13 @@ const list = action({
     return { hasDatabase: true, counts, jobs, nextPageToken };
   },
   view({ hasDatabase, counts, jobs, nextPageToken }, input) {
-    if (!hasDatabase) return [{ kind: 'text', text: `There is no ${NO_DATABASE}.` }];
+    if (!hasDatabase) return [{ kind: 'text', text: `There is no ${MISSING_DATABASE_TEXT}.` }];
     const { state, role, error, pageToken } = input;
     const isFiltered = (role ?? error) !== undefined;
     const select: Table['select'] = {
       parameter: 'ids',
       values: jobs.map(({ id }) => id),
-      calls: changesOf(' selected', {}),
+      calls: jobActionLinks(' selected', {}),
     };
     return [
       stateLinks(state, role, counts),
@@ -144,10 +148,10 @@ const list = action({
           job.kind,
           ...cellsOf(job),
         ]),
-        empty: `No ${state} jobs${onThisPage(pageToken, nextPageToken)}${isFiltered ? ' match the filter' : ''}.`,
+        empty: `No ${state} jobs${pageQualifier(pageToken, nextPageToken)}${isFiltered ? ' match the filter' : ''}.`,
         ...(state === 'dead' && { select }),
       },
-      state === 'dead' && isFiltered && links(...changesOf(' all', { role, error })),
+      state === 'dead' && isFiltered && links(...jobActionLinks(' all', { role, error })),
       nextPage('jobs list', input, nextPageToken),
       { kind: 'form', call: link('Open a job', 'jobs show'), ask: ['id'], isFolded: true },
     ];
@@ -163,13 +167,13 @@ const show = action({
   operand: 'id',
   parameters: { id: parameter.required(parameter.text('the job ID')) },
   async run(desk, { id }, actor) {
-    if (!isJobId(id)) throw refused('id', id, 'a job ID, which is a positive integer');
-    const found = await (await openJobs(desk)).views.show(id);
-    if (found === undefined) throw notFound(`job ${id}. ${RETENTION}`);
-    const { payload, ...job } = found;
+    if (!isJobId(id)) throw optionError('id', id, 'a job ID, which is a positive integer');
+    const jobDetails = await (await openJobs(desk)).views.show(id);
+    if (jobDetails === undefined) throw notFound(`job ${id}. ${RETENTION_NOTE}`);
+    const { payload, ...job } = jobDetails;
     // Both stores keep the outcome of a discarded job and delete its payload.
     const isDiscarded = job.state === 'dead' && payload === undefined;
-    const isShown = payload !== undefined && seesData(actor);
+    const isShown = payload !== undefined && canSeeData(actor);
     return { job: { ...job, ...(isShown && { payload: displayablePayload(payload) }) }, isDiscarded };
   },
   view({ job, isDiscarded }) {
@@ -188,12 +192,12 @@ const show = action({
           ['Lease expires', job.lease?.until],
         ],
       },
-      state === 'dead' && !isDiscarded && links(...changesOf('', { ids: [id] })),
+      state === 'dead' && !isDiscarded && links(...jobActionLinks('', { ids: [id] })),
       jobTimeline(job),
       job.payload !== undefined && { kind: 'data', title: 'Payload', text: jsonPreview(job.payload) },
       {
         kind: 'text',
-        text: `A job stores only its last error, and no times for retried attempts. A relaunch resets the attempts and the error. ${RETENTION}.`,
+        text: `A job stores only its last error, and no times for retried attempts. A relaunch resets the attempts and the error. ${RETENTION_NOTE}.`,
       },
     ];
   },

@@ -5,7 +5,7 @@ import { errorText } from './jobs.ts';
 
 type Row = readonly Cell[];
 
-const ENDS: Readonly<Record<string, Cell>> = {
+const OUTCOME_CELLS: Readonly<Record<string, Cell>> = {
   done: { text: 'Completed', tone: 'good' },
   dead: { text: 'Died', tone: 'error' },
   cancelled: { text: 'Cancelled', tone: 'warning' },
@@ -14,8 +14,12 @@ const ENDS: Readonly<Record<string, Cell>> = {
 const formatMs = (ms: number): string =>
   ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 
-function endRows({ outcome, finishedAt, pickedUpMs, ranMs }: JobEnd, attempt: string, error?: string): Row[] {
-  const title = ENDS[outcome] ?? outcome;
+function outcomeRows(
+  { outcome, finishedAt, pickedUpMs, ranMs }: JobEnd,
+  attempt: string,
+  error?: string,
+): Row[] {
+  const title = OUTCOME_CELLS[outcome] ?? outcome;
   if (ranMs === undefined) return [[finishedAt, title, error]];
   const wait = pickedUpMs === undefined ? '' : `Waited ${formatMs(pickedUpMs)} for a worker.`;
   return [
@@ -48,16 +52,16 @@ function unfinishedRows(job: JobDetails): Row[] {
 function finishedRows(job: JobDetails, end: JobEnd | undefined): Row[] {
   const error = job.state === 'dead' ? errorText(job.error) : undefined;
   // Postgres keeps a dead job for longer than its log entry.
-  if (end === undefined) return [[undefined, ENDS[job.state], error]];
+  if (end === undefined) return [[undefined, OUTCOME_CELLS[job.state], error]];
   const wasRunning = end.ranMs !== undefined || job.state === 'dead';
   return [
     ...failedRows(job.attempts - (wasRunning ? 1 : 0)),
-    ...endRows(end, `Attempt ${Math.max(job.attempts, 1)}`, error),
+    ...outcomeRows(end, `Attempt ${Math.max(job.attempts, 1)}`, error),
   ];
 }
 
 export function jobTimeline(job: JobDetails): Table {
-  const isFinished = job.state in ENDS;
+  const isFinished = job.state in OUTCOME_CELLS;
   const beforeRelaunch = isFinished ? job.ends.slice(0, -1) : job.ends;
   return {
     kind: 'table',
@@ -66,7 +70,10 @@ export function jobTimeline(job: JobDetails): Table {
     columns: ['Time', 'Event', 'Details'],
     rows: [
       [job.createdAt, 'Enqueued', ''],
-      ...beforeRelaunch.flatMap((end) => [...endRows(end, 'Last attempt'), [undefined, 'Relaunched', '']]),
+      ...beforeRelaunch.flatMap((end) => [
+        ...outcomeRows(end, 'Last attempt'),
+        [undefined, 'Relaunched', ''],
+      ]),
       ...(isFinished ? finishedRows(job, job.ends.at(-1)) : unfinishedRows(job)),
     ],
     empty: '',

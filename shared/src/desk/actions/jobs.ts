@@ -2,24 +2,33 @@
  * The plans that relaunch or discard dead jobs. An item's version is the job's time of death, so a plan skips a job that
  * has run and died again since the dry run.
  */
-import { refused, refusedAs } from '../../core/errors.ts';
+import { optionError, describedOptionError } from '../../core/errors.ts';
 import type { JobError } from '../../jobs/job.ts';
 import type { DeadJob } from '../../jobs/job-store.ts';
-import type { Watch } from '../core/action.ts';
+import type { OverviewCheck } from '../core/action.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { type Candidate, changed, DONE, failed, type Kind, kind, pagesOf, type Run } from '../plans/kind.ts';
+import {
+  type Candidate,
+  changedResult,
+  DONE,
+  failedResult,
+  type PlanKind,
+  definePlanKind,
+  readAllPages,
+  type PlanRun,
+} from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import { link } from '../core/view.ts';
 
-export const NO_DATABASE = 'job database: Desk has no DATABASE_URL, or JOBS_SCHEMA is none';
+export const MISSING_DATABASE_TEXT = 'job database: Desk has no DATABASE_URL, or JOBS_SCHEMA is none';
 
 export async function openJobs({ jobs }: Desk) {
-  if (jobs === undefined) throw notFound(NO_DATABASE);
+  if (jobs === undefined) throw notFound(MISSING_DATABASE_TEXT);
   return jobs();
 }
 
-export const FILTER = {
+export const JOB_FILTER = {
   role: parameter.text('only jobs of this role'),
   error: parameter.text('only jobs whose error contains this text'),
 } as const;
@@ -29,7 +38,7 @@ export const errorText = (error: JobError | undefined): string =>
 
 export async function listDead(
   desk: Desk,
-  { role, error = '' }: parameter.InputOf<typeof FILTER>,
+  { role, error = '' }: parameter.InputOf<typeof JOB_FILTER>,
   page: Readonly<{ limit: number; after?: string }>,
 ) {
   const { items, next } = await (await openJobs(desk)).queue.dead({ ...(role && { role }), ...page });
@@ -38,20 +47,20 @@ export async function listDead(
 
 /** Dead jobs are listed by descending ID. */
 async function findDead(desk: Desk, id: string): Promise<DeadJob | undefined> {
-  if (!/^[1-9]\d{0,17}$/.test(id)) throw refused('ids', id, 'job IDs, which are positive integers');
+  if (!/^[1-9]\d{0,17}$/.test(id)) throw optionError('ids', id, 'job IDs, which are positive integers');
   const { items } = await (await openJobs(desk)).queue.dead({ limit: 1, after: String(BigInt(id) + 1n) });
   return items.find((job) => job.id === id);
 }
 
-const SELECTION = { ids: parameter.list('the job IDs, instead of a filter'), ...FILTER } as const;
+const SELECTION = { ids: parameter.list('the job IDs, instead of a filter'), ...JOB_FILTER } as const;
 
 async function* candidates({
   desk,
   input,
-}: Run<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<Candidate> {
+}: PlanRun<parameter.InputOf<typeof SELECTION>>): AsyncGenerator<Candidate> {
   const { ids, role, error } = input;
   if ((ids.length === 0) === ((role ?? error) === undefined))
-    throw refusedAs('The selection', 'missing or ambiguous', 'either ids, or a role or an error');
+    throw describedOptionError('The selection', 'missing or ambiguous', 'either ids, or a role or an error');
   const candidateOf = (id: string, job: DeadJob | undefined): Candidate =>
     job === undefined
       ? { id, version: '', class: 'not-dead', isIncluded: false }
@@ -65,17 +74,21 @@ async function* candidates({
         };
   for (const id of ids) yield candidateOf(id, await findDead(desk, id));
   if (ids.length > 0) return;
-  for await (const jobs of pagesOf((page) => listDead(desk, input, { limit: 200, ...page })))
+  for await (const jobs of readAllPages((page) => listDead(desk, input, { limit: 200, ...page })))
     yield* jobs.map((job) => candidateOf(job.id, job));
 }
 
 /** Returns false if the job has changed since the dry run. */
-async function take(desk: Desk, { id, version }: Item, how: 'relaunch' | 'discard'): Promise<boolean> {
+async function applyIfUnchanged(
+  desk: Desk,
+  { id, version }: Item,
+  operation: 'relaunch' | 'discard',
+): Promise<boolean> {
   if (String((await findDead(desk, id))?.diedMs) !== version) return false;
-  return (await (await openJobs(desk)).queue[how]([id])) === 1;
+  return (await (await openJobs(desk)).queue[operation]([id])) === 1;
 }
 
-const OF_JOBS = {
+const JOB_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'ids',
   parameters: SELECTION,
@@ -83,12 +96,12 @@ const OF_JOBS = {
   candidates,
 } as const;
 const NOT_DEAD = { 'not-dead': 'The job is not dead.' } as const;
-const GONE = changed('it was relaunched or discarded since the dry run');
+const ALREADY_HANDLED = changedResult('it was relaunched or discarded since the dry run');
 
 /** Counting reads whole jobs, with their payloads. */
 const MAX_COUNTED = 10;
 
-export const jobWatch = (desk: Desk): Watch => ({
+export const deadJobsCheck = (desk: Desk): OverviewCheck => ({
   subject: 'the jobs',
   link: link('Jobs are dead', 'jobs list'),
   async holds() {
@@ -102,29 +115,32 @@ export const jobWatch = (desk: Desk): Watch => ({
 export const countDeadJobs = async ({ jobs }: Desk, max: number): Promise<number> =>
   jobs === undefined ? 0 : (await (await jobs()).queue.dead({ limit: max })).items.length;
 
-export const JOB_KINDS: readonly Kind[] = [
-  kind({
-    ...OF_JOBS,
+export const JOB_PLAN_KINDS: readonly PlanKind[] = [
+  definePlanKind({
+    ...JOB_PLAN_DEFAULTS,
     name: 'jobs relaunch',
     title: 'Relaunch dead jobs',
     summary: 'Runs dead jobs again with the same ID and key.',
     classes: { dead: 'The job runs again, starting from its first attempt.', ...NOT_DEAD },
     act: async ({ desk }, item) =>
-      (await take(desk, item, 'relaunch')) ? { status: 'sent', receipt: undefined } : GONE,
+      (await applyIfUnchanged(desk, item, 'relaunch'))
+        ? { status: 'sent', receipt: undefined }
+        : ALREADY_HANDLED,
     async confirm({ desk }, { id }) {
       const job = await (await openJobs(desk)).views.show(id);
-      if (job?.state === 'dead') return failed(`it failed again: ${job.error?.code}: ${job.error?.text}`);
-      if (job?.state === 'cancelled') return changed('it was cancelled');
+      if (job?.state === 'dead')
+        return failedResult(`it failed again: ${job.error?.code}: ${job.error?.text}`);
+      if (job?.state === 'cancelled') return changedResult('it was cancelled');
       return job?.state === 'done' ? DONE : undefined;
     },
   }),
-  kind({
-    ...OF_JOBS,
+  definePlanKind({
+    ...JOB_PLAN_DEFAULTS,
     name: 'jobs discard',
     title: 'Discard dead jobs',
     summary: 'Deletes dead jobs permanently.',
     warning: 'This cannot be undone.',
     classes: { dead: 'The job is deleted.', ...NOT_DEAD },
-    act: async ({ desk }, item) => ((await take(desk, item, 'discard')) ? DONE : GONE),
+    act: async ({ desk }, item) => ((await applyIfUnchanged(desk, item, 'discard')) ? DONE : ALREADY_HANDLED),
   }),
 ];

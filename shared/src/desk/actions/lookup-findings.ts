@@ -1,14 +1,19 @@
 /** Turns the records that Look up found into findings: a verdict, next steps and timeline events for each. */
 import { type Cell, type Link, link } from '../core/view.ts';
-import type { FoundLetter } from '../diagnosis/find-dead-letters.ts';
-import type { Answer } from '../diagnosis/lookup.ts';
-import { type Found, isEvidence } from '../diagnosis/search.ts';
+import type { FoundDeadLetter } from '../diagnosis/find-dead-letters.ts';
+import type { ConsumerStatus } from '../diagnosis/lookup.ts';
+import { type SearchResult, isEvidence } from '../diagnosis/search.ts';
 import { timesText } from '../diagnosis/stream-text.ts';
 
 type Tone = 'good' | 'warning' | 'error';
 
 /** `at` is undefined if the stores keep no time for the event. Such events come last. */
-type Event = Readonly<{ at: string | undefined; title: string; tone?: Tone; details?: readonly Cell[] }>;
+type TimelineEvent = Readonly<{
+  at: string | undefined;
+  title: string;
+  tone?: Tone;
+  details?: readonly Cell[];
+}>;
 
 export type Finding = Readonly<{
   /** The lowest rank is the best explanation for a message that has not arrived. */
@@ -16,12 +21,14 @@ export type Finding = Readonly<{
   tone: Tone;
   verdict: string;
   steps: readonly Link[];
-  events: readonly Event[];
+  events: readonly TimelineEvent[];
 }>;
 
-const LETTER_RANKS = { open: 1, discarded: 6, relaunched: 9, settled: 9 } as const;
+const DEAD_LETTER_RANKS = { open: 1, discarded: 6, relaunched: 9, settled: 9 } as const;
 
-const STATES: Readonly<Record<Answer['state'], readonly [rank: number, tone: Tone, label: string]>> = {
+const STATE_DISPLAY: Readonly<
+  Record<ConsumerStatus['state'], readonly [rank: number, tone: Tone, label: string]>
+> = {
   blocked: [0, 'error', 'Blocked'],
   waiting: [2, 'warning', 'Waiting'],
   interrupted: [3, 'warning', 'Interrupted'],
@@ -33,18 +40,18 @@ const STATES: Readonly<Record<Answer['state'], readonly [rank: number, tone: Ton
   'no record': [10, 'warning', 'Not received'],
 };
 
-export const findingsOf = ({ answers, deadLetters }: Found): readonly Finding[] =>
+export const findingsOf = ({ answers, deadLetters }: SearchResult): readonly Finding[] =>
   [
-    ...deadLetters.map(explainLetter),
+    ...deadLetters.map(explainDeadLetter),
     ...answers
-      .filter((answer) => isEvidence(answer) && !isDeadLettered(answer, deadLetters))
-      .map((answer) => explainAnswer(answer, deadLetters)),
-  ].toSorted((one, other) => one.rank - other.rank);
+      .filter((status) => isEvidence(status) && !isDeadLettered(status, deadLetters))
+      .map((status) => explainStatus(status, deadLetters)),
+  ].toSorted((a, b) => a.rank - b.rank);
 
 /** A stream also moves past a message that it has dead-lettered, so its `done` does not mean success. */
 export const isDeadLettered = (
-  { consumer, state, foundBy }: Answer,
-  letters: readonly FoundLetter[],
+  { consumer, state, foundBy }: ConsumerStatus,
+  letters: readonly FoundDeadLetter[],
 ): boolean =>
   state === 'done' &&
   letters.some(
@@ -55,13 +62,13 @@ export const isDeadLettered = (
       letter.number === foundBy.number,
   );
 
-function changeOf({ state, isEdited, isReplaced }: FoundLetter): string {
+function describeChange({ state, isEdited, isReplaced }: FoundDeadLetter): string {
   if (state === 'discarded' && !isReplaced) return 'discarded';
   return isEdited ? 'edited and retried' : 'retried';
 }
 
 /** The dead letter whose retry led to this success. After a conflict, the record belongs to the other message. */
-const findRetried = ({ consumer, state, foundBy }: Answer, letters: readonly FoundLetter[]) =>
+const findRetried = ({ consumer, state, foundBy }: ConsumerStatus, letters: readonly FoundDeadLetter[]) =>
   letters.find(
     (letter) =>
       state === 'done' &&
@@ -75,22 +82,22 @@ const findRetried = ({ consumer, state, foundBy }: Answer, letters: readonly Fou
 /** A success after a retry is more relevant than another consumer's plain success. */
 const RECOVERED_RANK = 7.5;
 
-const published = (at: string | undefined): readonly Event[] =>
+const publishEvents = (at: string | undefined): readonly TimelineEvent[] =>
   at === undefined ? [] : [{ at, title: 'Published' }];
 
-function explainLetter(letter: FoundLetter): Finding {
+function explainDeadLetter(letter: FoundDeadLetter): Finding {
   const { id, consumer, state, attempts, changed } = letter;
   const error = letter.error === '' ? letter.reason : `${letter.reason}: ${letter.error}`;
-  const open = link('Open the dead letter', 'dead-letters show', { id });
-  const change = changeOf(letter);
+  const openLink = link('Open the dead letter', 'dead-letters show', { id });
+  const change = describeChange(letter);
   const subject = letter.number === undefined ? 'it' : `message ${letter.number}`;
-  const events: Event[] = [
-    ...published(letter.publishedAt),
+  const events: TimelineEvent[] = [
+    ...publishEvents(letter.publishedAt),
     {
       at: letter.firstSeenAt,
       title: `Dead-lettered by ${consumer}`,
       tone: 'error',
-      details: [attempts === 1 ? error : '', open],
+      details: [attempts === 1 ? error : '', openLink],
     },
   ];
   if (attempts > 1) {
@@ -108,10 +115,10 @@ function explainLetter(letter: FoundLetter): Finding {
     events.push({ at: changed?.at, title, details: [plan] });
   }
   return {
-    rank: LETTER_RANKS[letter.isReplaced ? 'relaunched' : state],
+    rank: DEAD_LETTER_RANKS[letter.isReplaced ? 'relaunched' : state],
     tone: state === 'open' ? 'error' : 'warning',
     verdict: `Dead-lettered by ${consumer}${state === 'open' ? '' : `, then ${change}`}: ${subject} failed with ${error}`,
-    steps: [open],
+    steps: [openLink],
     events,
   };
 }
@@ -119,33 +126,33 @@ function explainLetter(letter: FoundLetter): Finding {
 const upperFirst = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const lowerFirst = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1);
 
-function labelOf({ state, dueAt, missing }: Answer): string {
-  if (state !== 'waiting') return STATES[state][2];
+function labelOf({ state, dueAt, missing }: ConsumerStatus): string {
+  if (state !== 'waiting') return STATE_DISPLAY[state][2];
   if (dueAt !== undefined) return 'Delayed';
   return missing === undefined ? 'Held' : 'Held behind a gap';
 }
 
-function explainAnswer(answer: Answer, letters: readonly FoundLetter[]): Finding {
-  const { consumer, state, text } = answer;
-  const [rank, tone] = STATES[state];
-  const label = `${labelOf(answer)} at ${consumer}`;
-  const retried = findRetried(answer, letters);
-  const after = retried === undefined ? '' : ` after it was ${changeOf(retried)}`;
+function explainStatus(status: ConsumerStatus, letters: readonly FoundDeadLetter[]): Finding {
+  const { consumer, state, text } = status;
+  const [rank, tone] = STATE_DISPLAY[state];
+  const label = `${labelOf(status)} at ${consumer}`;
+  const retried = findRetried(status, letters);
+  const retrySuffix = retried === undefined ? '' : ` after it was ${describeChange(retried)}`;
   return {
     rank: retried === undefined ? rank : RECOVERED_RANK,
     tone,
-    verdict: `${STATES[state][2]} at ${consumer}${after}: ${state === 'unknown' ? text : lowerFirst(text)}${hintFor(answer)}`,
-    steps: stepsOf(answer),
-    events: [...published(answer.publishedAt), ...eventsOf(answer, { title: label, tone })],
+    verdict: `${STATE_DISPLAY[state][2]} at ${consumer}${retrySuffix}: ${state === 'unknown' ? text : lowerFirst(text)}${hintFor(status)}`,
+    steps: nextStepLinks(status),
+    events: [...publishEvents(status.publishedAt), ...eventsOf(status, { title: label, tone })],
   };
 }
 
-const hintFor = ({ state, dueAt, foundBy }: Answer): string =>
+const hintFor = ({ state, dueAt, foundBy }: ConsumerStatus): string =>
   state === 'waiting' && dueAt !== undefined && foundBy.scheduleKey === undefined
     ? ' Only a message with a scheduleKey can be moved or cancelled.'
     : '';
 
-function stepsOf({ consumer, state, isOverdue, missing, foundBy }: Answer): readonly Link[] {
+function nextStepLinks({ consumer, state, isOverdue, missing, foundBy }: ConsumerStatus): readonly Link[] {
   const { sequenceKey, scheduleKey, number } = foundBy;
   return [
     sequenceKey !== undefined && link('Open the stream', 'streams show', { consumer, key: sequenceKey }),
@@ -157,17 +164,20 @@ function stepsOf({ consumer, state, isOverdue, missing, foundBy }: Answer): read
   ].filter((step) => step !== false);
 }
 
-function eventsOf(answer: Answer, current: Readonly<{ title: string; tone: Tone }>): readonly Event[] {
-  const { consumer, state, text, since, doneAt, dueAt, countsUntil } = answer;
+function eventsOf(
+  status: ConsumerStatus,
+  current: Readonly<{ title: string; tone: Tone }>,
+): readonly TimelineEvent[] {
+  const { consumer, state, text, since, doneAt, dueAt, countsUntil } = status;
   if (state === 'unknown') return [];
   if (state === 'waiting' && dueAt !== undefined)
     return [
-      { at: since ?? answer.publishedAt, ...current },
+      { at: since ?? status.publishedAt, ...current },
       { at: dueAt, title: `Due at ${consumer}` },
     ];
   if (state === 'done' && countsUntil !== undefined)
     return [
-      { at: doneAt, ...current, details: [answer.messageId && `Message ID ${answer.messageId}`] },
+      { at: doneAt, ...current, details: [status.messageId && `Message ID ${status.messageId}`] },
       {
         at: countsUntil,
         title: `The record at ${consumer} expires`,
@@ -175,6 +185,6 @@ function eventsOf(answer: Answer, current: Readonly<{ title: string; tone: Tone 
       },
     ];
   // A stream may have begun to wait before this message was published.
-  const heldAt = since && answer.publishedAt && answer.publishedAt > since ? answer.publishedAt : since;
+  const heldAt = since && status.publishedAt && status.publishedAt > since ? status.publishedAt : since;
   return [{ at: doneAt ?? heldAt, ...current, details: [text] }];
 }

@@ -2,8 +2,8 @@
 import { action } from '../core/action.ts';
 import * as parameter from '../core/parameters.ts';
 import { type Block, type Cell, link, links, type View } from '../core/view.ts';
-import type { Answer } from '../diagnosis/lookup.ts';
-import { type Found, search } from '../diagnosis/search.ts';
+import type { ConsumerStatus } from '../diagnosis/lookup.ts';
+import { type SearchResult, search } from '../diagnosis/search.ts';
 import { type Finding, findingsOf, isDeadLettered } from './lookup-findings.ts';
 
 const NOT_FOUND = 'Desk found no record of this message.';
@@ -22,21 +22,23 @@ export const lookup = action({
     scheduleKey: parameter.text('a scheduleKey or debounce key'),
     latestKey: parameter.text('a newest-wins key'),
     sequenceKey: parameter.text('the key of a stream; also give the number'),
-    number: parameter.whole('the sequence number in that stream', 1),
+    number: parameter.integer('the sequence number in that stream', 1),
     consumer: parameter.text('search only this function or subscriber'),
   },
   async run(desk, input) {
-    const found = await search(desk, input);
-    return { ...found, verdict: findingsOf(found)[0]?.verdict ?? NOT_FOUND };
+    const searchResult = await search(desk, input);
+    return { ...searchResult, verdict: findingsOf(searchResult)[0]?.verdict ?? NOT_FOUND };
   },
-  view(found) {
-    const [main, ...others] = findingsOf(found);
-    return main === undefined ? notFoundView(found) : foundView(found, main, others);
+  view(searchResult) {
+    const [mainFinding, ...otherFindings] = findingsOf(searchResult);
+    return mainFinding === undefined
+      ? notFoundView(searchResult)
+      : foundView(searchResult, mainFinding, otherFindings);
   },
   exitCode: ({ answers }) => (answers.some(({ state }) => state === 'unknown') ? 1 : 0),
 });
 
-const notFoundView = ({ limits }: Found): View => [
+const notFoundView = ({ limits }: SearchResult): View => [
   { kind: 'text', text: { tone: 'warning', text: NOT_FOUND } },
   links(
     link('Check the backlog', 'traffic'),
@@ -46,17 +48,21 @@ const notFoundView = ({ limits }: Found): View => [
   { kind: 'facts', title: 'Messages that Desk cannot see', facts: Object.entries(limits) },
 ];
 
-function foundView({ answers, deadLetters }: Found, main: Finding, others: readonly Finding[]): View {
-  const otherVerdicts = new Set(others.map(({ verdict }) => verdict));
-  otherVerdicts.delete(main.verdict);
+function foundView(
+  { answers, deadLetters }: SearchResult,
+  mainFinding: Finding,
+  otherFindings: readonly Finding[],
+): View {
+  const otherVerdicts = new Set(otherFindings.map(({ verdict }) => verdict));
+  otherVerdicts.delete(mainFinding.verdict);
   return [
-    { kind: 'text', text: { tone: main.tone, text: main.verdict } },
-    links(...main.steps),
+    { kind: 'text', text: { tone: mainFinding.tone, text: mainFinding.verdict } },
+    links(...mainFinding.steps),
     ...[...otherVerdicts].map((verdict): Block => ({ kind: 'text', text: `Also: ${verdict}` })),
-    timelineOf([main, ...others]),
+    timelineOf([mainFinding, ...otherFindings]),
     ...answers
-      .filter((answer) => answer.state !== 'no record' && !isDeadLettered(answer, deadLetters))
-      .map(recordOf),
+      .filter((status) => status.state !== 'no record' && !isDeadLettered(status, deadLetters))
+      .map(recordBlock),
   ];
 }
 
@@ -68,14 +74,15 @@ function timelineOf(findings: readonly Finding[]): Block | undefined {
     findings.flatMap((finding) => finding.events).map((event) => [`${event.at} ${event.title}`, event]),
   );
   if (events.size === 0) return undefined;
-  const timeOf = (at: string | undefined): number => (at === undefined ? Number.MAX_VALUE : Date.parse(at));
+  const timeOf = (timestamp: string | undefined): number =>
+    timestamp === undefined ? Number.MAX_VALUE : Date.parse(timestamp);
   return {
     kind: 'table',
     layout: 'timeline',
     title: 'Timeline',
     columns: ['Time', 'Event', 'Details', ''],
     rows: [...events.values()]
-      .toSorted((one, other) => timeOf(one.at) - timeOf(other.at))
+      .toSorted((a, b) => timeOf(a.at) - timeOf(b.at))
       .map(({ at, title: text, tone, details = [] }) => [
         dateOf(at),
         tone ? { text, tone } : text,
@@ -86,17 +93,17 @@ function timelineOf(findings: readonly Finding[]): Block | undefined {
   };
 }
 
-const recordOf = (answer: Answer): Block => ({
+const recordBlock = (status: ConsumerStatus): Block => ({
   kind: 'facts',
-  title: `Record at ${answer.consumer}: ${answer.state}`,
+  title: `Record at ${status.consumer}: ${status.state}`,
   isFolded: true,
   facts: [
-    ...Object.entries(answer.foundBy),
-    ['Message ID', answer.messageId],
-    ['Version', answer.version],
-    ['Due at the latest', dateOf(answer.dueBy)],
-    ['Expires', dateOf(answer.countsUntil)],
-    ['Delivery', answer.owner],
-    ['Fencing token', answer.fencingToken],
+    ...Object.entries(status.foundBy),
+    ['Message ID', status.messageId],
+    ['Version', status.version],
+    ['Due at the latest', dateOf(status.dueBy)],
+    ['Expires', dateOf(status.countsUntil)],
+    ['Delivery', status.owner],
+    ['Fencing token', status.fencingToken],
   ],
 });

@@ -5,10 +5,17 @@
 import { STALLED_AFTER_MS } from '../../core/stall.ts';
 import { resume, skip } from '../../outbox/operations.ts';
 import type { RelayStore } from '../../outbox/outbox-store.ts';
-import { action, type Watch } from '../core/action.ts';
+import { action, type OverviewCheck } from '../core/action.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { type Desk, functionOf, notFound, notPossible, type Stores, streamRefOf } from '../core/desk.ts';
+import {
+  type Desk,
+  selectConsumer,
+  notFound,
+  notPossibleError,
+  type Stores,
+  streamRefOf,
+} from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { link, type Table, type View } from '../core/view.ts';
 
@@ -21,7 +28,7 @@ const MAX_FAILURES = 50;
 /** Firestore reads up to this many rows in each shard. */
 const MAX_RETRYING = 20;
 
-const placeOf = ({ firestore, environment }: DescribedFunction): string =>
+const storageLocationOf = ({ firestore, environment }: DescribedFunction): string =>
   JSON.stringify([firestore, environment['COUNTER_SCOPE']]);
 
 /** `app.saga` writes to an outbox and needs `later`. The description does not record which subscribers run a saga. */
@@ -29,19 +36,25 @@ const mayUseOutbox = ({ hasOutbox, kind, delays }: DescribedFunction): boolean =
   hasOutbox || (kind === 'subscriber' && delays !== undefined);
 
 /** Consumers with the same prefix share their outbox and counters, which is the usual case. */
-function storesFor({ description, storesOf }: Desk, named: string | undefined): Stores {
-  const among = description.functions.filter((described) => mayUseOutbox(described) || described.streams);
-  if (among.length === 0)
+function storesFor({ description, storesOf }: Desk, consumerName: string | undefined): Stores {
+  const candidates = description.functions.filter(
+    (consumerConfig) => mayUseOutbox(consumerConfig) || consumerConfig.streams,
+  );
+  if (candidates.length === 0)
     throw notFound(
       'function or subscriber that uses an outbox or counters. Set OUTBOX to "on" for a function, or OUTBOX_SCHEMA for Desk if your outbox is in Postgres',
     );
-  const places = new Set(among.map(placeOf));
-  return storesOf(functionOf(among, named ?? (places.size === 1 ? among[0]?.consumer : undefined)));
+  const locations = new Set(candidates.map(storageLocationOf));
+  return storesOf(
+    selectConsumer(candidates, consumerName ?? (locations.size === 1 ? candidates[0]?.consumer : undefined)),
+  );
 }
 
 /** A named function selects its outbox in Firestore. Otherwise the Postgres outbox takes precedence. */
-const outboxFor = async (desk: Desk, named: string | undefined): Promise<RelayStore> =>
-  named === undefined && desk.postgresOutbox ? desk.postgresOutbox() : storesFor(desk, named).outbox;
+const outboxFor = async (desk: Desk, consumerName: string | undefined): Promise<RelayStore> =>
+  consumerName === undefined && desk.postgresOutbox
+    ? desk.postgresOutbox()
+    : storesFor(desk, consumerName).outbox;
 
 /** The age of the oldest due row, or 0 if no row is due. Costs one read per shard. */
 export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
@@ -54,7 +67,7 @@ export async function oldestPendingMs(outbox: RelayStore): Promise<number> {
 /** A single failed publish usually succeeds on its retry. */
 const MIN_REPORTED_ATTEMPTS = 2;
 
-export function outboxWatches(desk: Desk): readonly Watch[] {
+export function outboxChecks(desk: Desk): readonly OverviewCheck[] {
   return listOutboxes(desk).map((input) => {
     const owner = input.consumer ?? 'Postgres';
     return {
@@ -85,9 +98,9 @@ export function outboxWatches(desk: Desk): readonly Watch[] {
 
 /** Names each outbox by the first consumer that uses it. The Postgres outbox has no consumer. */
 function listOutboxes(desk: Desk): readonly Readonly<{ consumer?: string }>[] {
-  const sharing = Map.groupBy(desk.description.functions.filter(mayUseOutbox), placeOf);
-  const inFirestore = [...sharing.values()]
-    .flatMap((all) => all.slice(0, 1))
+  const consumersByLocation = Map.groupBy(desk.description.functions.filter(mayUseOutbox), storageLocationOf);
+  const inFirestore = [...consumersByLocation.values()]
+    .flatMap((group) => group.slice(0, 1))
     .map(({ consumer }) => ({ consumer }));
   return desk.postgresOutbox ? [...inFirestore, {}] : inFirestore;
 }
@@ -176,19 +189,19 @@ const status = action({
 const tableIfAny = (title: string, columns: Table['columns'], rows: Table['rows']): View =>
   rows.length === 0 ? [] : [{ kind: 'table', title, columns, rows, empty: '' }];
 
-type Changed = Readonly<{ isChanged: boolean; text: string }>;
-const changed = (isChanged: boolean, done: string, otherwise: string): Changed => ({
+type ChangeResult = Readonly<{ isChanged: boolean; text: string }>;
+const toChangeResult = (isChanged: boolean, successText: string, unchangedReason: string): ChangeResult => ({
   isChanged,
-  text: isChanged ? done : `Nothing was changed: ${otherwise}.`,
+  text: isChanged ? successText : `Nothing was changed: ${unchangedReason}.`,
 });
-const CHANGE = {
+const CHANGE_DEFAULTS = {
   role: 'operator',
-  view: ({ text }: Changed): View => [{ kind: 'text', text }],
-  outcome: ({ text }: Changed) => text,
+  view: ({ text }: ChangeResult): View => [{ kind: 'text', text }],
+  outcome: ({ text }: ChangeResult) => text,
 } as const;
 
 const resumeStream = action({
-  ...CHANGE,
+  ...CHANGE_DEFAULTS,
   name: 'outbox resume',
   title: 'Resume an outbox stream',
   summary: 'Lets the relay retry the row that blocks a stream.',
@@ -196,25 +209,25 @@ const resumeStream = action({
   operand: 'key',
   async run(desk, input) {
     const isResumed = await resume(await outboxFor(desk, input.consumer), input.key);
-    return changed(isResumed, 'The stream is resumed.', 'the stream with this key is not blocked');
+    return toChangeResult(isResumed, 'The stream is resumed.', 'the stream with this key is not blocked');
   },
 });
 
 const skipRow = action({
-  ...CHANGE,
+  ...CHANGE_DEFAULTS,
   name: 'outbox skip',
   title: 'Skip an outbox row',
   summary: 'Skips the row that blocks a stream. The stream’s consumers will see a gap.',
   parameters: {
     key,
-    number: parameter.required(parameter.whole('the sequence number to skip', 1)),
+    number: parameter.required(parameter.integer('the sequence number to skip', 1)),
     reason,
     consumer,
   },
   operand: 'key',
   async run(desk, input) {
     const skipped = await skip(await outboxFor(desk, input.consumer), input.key, input.number);
-    return changed(
+    return toChangeResult(
       skipped !== undefined,
       `Number ${skipped} is skipped.`,
       'the stream with this key is not waiting at that number',
@@ -223,7 +236,7 @@ const skipRow = action({
 });
 
 const reopenRow = action({
-  ...CHANGE,
+  ...CHANGE_DEFAULTS,
   name: 'outbox reopen',
   title: 'Reopen an outbox row',
   summary: 'Lets the relay retry a failed row.',
@@ -233,32 +246,32 @@ const reopenRow = action({
     // Firestore rejects these document IDs with an error.
     if (/\/|^\.\.?$|^__.*__$/s.test(input.row)) throw notFound('row with such an ID');
     const isReopened = await (await outboxFor(desk, input.consumer)).reopen(input.row);
-    return changed(isReopened, 'The row is pending again.', 'there is no failed row with this ID');
+    return toChangeResult(isReopened, 'The row is pending again.', 'there is no failed row with this ID');
   },
 });
 
 const advanceCounter = action({
-  ...CHANGE,
+  ...CHANGE_DEFAULTS,
   role: 'editor',
   name: 'counters advance',
   title: 'Advance a counter',
   summary: 'Advances a counter that is behind its consumers after a restore. Stop its publishers first.',
   parameters: {
     key,
-    to: parameter.required(parameter.whole('the next sequence number to issue', 2)),
+    to: parameter.required(parameter.integer('the next sequence number to issue', 2)),
     force: parameter.flag('also skip numbers that no consumer has received'),
     reason,
     consumer,
   },
   operand: 'key',
-  async run(desk, input): Promise<Changed> {
+  async run(desk, input): Promise<ChangeResult> {
     const { counters } = storesFor(desk, input.consumer);
     const counter = await counters.read(input.key);
     if (counter === undefined) throw notFound('counter for this key');
     const count = input.to - counter.next;
     if (count <= 0)
       return { isChanged: false, text: `Nothing was changed: the counter is at ${counter.next}.` };
-    if (!input.force) await refuseGap(desk, input.key, input.to);
+    if (!input.force) await assertNoGap(desk, input.key, input.to);
     // The ID makes the move idempotent, for example if the form is sent twice.
     const { first } = await counters.take(input.key, {
       id: `advance-to-${input.to}`,
@@ -270,16 +283,16 @@ const advanceCounter = action({
 });
 
 /** A counter never moves back, so a typo would leave a gap in every consumer's stream. */
-async function refuseGap({ description, storesOf }: Desk, sequenceKey: string, to: number): Promise<void> {
-  let last = 0;
-  for (const described of description.functions.filter(({ streams }) => streams)) {
-    const [{ streams }, ref] = [storesOf(described), streamRefOf(described, sequenceKey)];
+async function assertNoGap({ description, storesOf }: Desk, sequenceKey: string, to: number): Promise<void> {
+  let highestProcessed = 0;
+  for (const consumerConfig of description.functions.filter(({ streams }) => streams)) {
+    const [{ streams }, ref] = [storesOf(consumerConfig), streamRefOf(consumerConfig, sequenceKey)];
     if ((await streams.held(ref, to - 1, 1)).length > 0) return;
-    last = Math.max(last, (await streams.read(ref)).state?.last ?? 0);
+    highestProcessed = Math.max(highestProcessed, (await streams.read(ref)).state?.last ?? 0);
   }
-  if (to > last + 1)
-    throw notPossible(
-      `No consumer has received number ${to - 1}, and the highest processed number is ${last}. A counter cannot move back, so advancing to ${to} needs "force".`,
+  if (to > highestProcessed + 1)
+    throw notPossibleError(
+      `No consumer has received number ${to - 1}, and the highest processed number is ${highestProcessed}. A counter cannot move back, so advancing to ${to} needs "force".`,
     );
 }
 

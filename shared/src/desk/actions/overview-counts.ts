@@ -2,8 +2,8 @@
 import type { SeriesName } from '../core/cloud.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import { judgeThresholds, presentValue, rounded } from '../core/traffic.ts';
-import { countOpen } from '../dead-letters/lists.ts';
+import { checkThresholds, readCurrentValue, roundToTenth } from '../core/traffic.ts';
+import { countOpenDeadLetters } from '../dead-letters/lists.ts';
 import { oldestPendingMs } from './outbox.ts';
 
 /** Undefined if the count does not apply to the consumer. */
@@ -12,37 +12,37 @@ export type Count = number | `${number}+` | 'unknown' | undefined;
 export type Counts = Awaited<ReturnType<typeof readCounts>>;
 
 /** Late schedules are counted by listing them, which costs one read each. */
-const MAX_LATE = 20;
-const LATE_MS = 60_000;
+const MAX_LATE_SCHEDULES = 20;
+const LATE_THRESHOLD_MS = 60_000;
 
-export async function readCounts(desk: Desk, described: DescribedFunction) {
-  const { consumer, source, returnSubscription, streams, delays, hasOutbox } = described;
-  const stores = desk.storesOf(described);
+export async function readCounts(desk: Desk, consumerConfig: DescribedFunction) {
+  const { consumer, source, returnSubscription, streams, delays, hasOutbox } = consumerConfig;
+  const stores = desk.storesOf(consumerConfig);
   const hasLedger = delays !== undefined && delays.ledger !== 'off';
   const count = async (applies: unknown, read: () => Promise<Count>): Promise<Count> =>
     applies ? read().catch(() => 'unknown') : undefined;
   const readMetric = async (series: SeriesName): Promise<Count> => {
-    const value = await presentValue(desk, described, series);
-    return value === undefined ? 'unknown' : rounded(value);
+    const value = await readCurrentValue(desk, consumerConfig, series);
+    return value === undefined ? 'unknown' : roundToTenth(value);
   };
   /** Retries and delayed messages arrive through the return subscription, which may have no recent sample. */
   const countBacklog = async (): Promise<Count> => {
-    const [own, returned = 0] = await Promise.all([
+    const [sourceBacklog, returnBacklog = 0] = await Promise.all([
       readMetric('backlog'),
       returnSubscription === undefined
         ? 0
-        : presentValue(desk, { ...described, source: returnSubscription }, 'backlog').catch(() => 0),
+        : readCurrentValue(desk, { ...consumerConfig, source: returnSubscription }, 'backlog').catch(() => 0),
     ]);
-    return typeof own === 'number' ? rounded(own + returned) : own;
+    return typeof sourceBacklog === 'number' ? roundToTenth(sourceBacklog + returnBacklog) : sourceBacklog;
   };
   const countLate = async (): Promise<Count> => {
-    const beforeMs = desk.clock.now() - LATE_MS;
+    const beforeMs = desk.clock.now() - LATE_THRESHOLD_MS;
     const { items, next } = await stores.ledger.list({
       consumer,
       source,
       prefix: '',
       beforeMs,
-      limit: MAX_LATE,
+      limit: MAX_LATE_SCHEDULES,
     });
     return next === undefined ? items.length : `${items.length}+`;
   };
@@ -50,7 +50,7 @@ export async function readCounts(desk: Desk, described: DescribedFunction) {
   const countTasks = async (): Promise<Count> => {
     const queues = await Promise.all((delays?.queues ?? []).map((name) => desk.cloud.read('queue', name)));
     const counts = queues.flatMap((queue) => queue?.stats?.tasksCount ?? []);
-    return counts.length === 0 ? undefined : counts.reduce((sum, each) => sum + each);
+    return counts.length === 0 ? undefined : counts.reduce((sum, queueCount) => sum + queueCount);
   };
   const [
     thresholds,
@@ -65,16 +65,16 @@ export async function readCounts(desk: Desk, described: DescribedFunction) {
     outboxSeconds,
     queuedTasks,
   ] = await Promise.all([
-    judgeThresholds(desk, described),
+    checkThresholds(desk, consumerConfig),
     count(true, countBacklog),
     count(true, () => readMetric('oldest')),
     count(delays, () => readMetric('lateness')),
-    count(true, () => countOpen(desk.records, consumer)),
+    count(true, () => countOpenDeadLetters(desk.records, consumer)),
     count(streams, () => stores.streams.count(consumer, 'blocked')),
     count(streams, () => stores.streams.count(consumer, 'waiting')),
     count(hasLedger, () => stores.ledger.pending(consumer)),
     count(hasLedger, countLate),
-    count(hasOutbox, async () => rounded((await oldestPendingMs(stores.outbox)) / 1_000)),
+    count(hasOutbox, async () => roundToTenth((await oldestPendingMs(stores.outbox)) / 1_000)),
     count(delays, countTasks),
   ]);
   return {
@@ -94,7 +94,7 @@ export async function readCounts(desk: Desk, described: DescribedFunction) {
 }
 
 /** `1 stream is`, `1,200 streams are`. Undefined for zero and for a count that is unknown or does not apply. */
-export function countText(count: Count, one: string, many = one): string | undefined {
+export function countText(count: Count, singular: string, plural = singular): string | undefined {
   if (count === undefined || count === 0 || count === 'unknown') return undefined;
-  return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
+  return `${count.toLocaleString('en')} ${count === 1 ? singular : plural}`;
 }

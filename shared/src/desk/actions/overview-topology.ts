@@ -4,8 +4,8 @@ import type { DescribedFunction, Description } from '../core/description.ts';
 import { type Block, type Cell, link, type Values } from '../core/view.ts';
 import { type Count, type Counts, countText } from './overview-counts.ts';
 
-export function routeOf({ project }: Description, described: DescribedFunction) {
-  const { kind, sourceTopic, targetTopic, delays } = described;
+export function routeOf({ project }: Description, consumerConfig: DescribedFunction) {
+  const { kind, sourceTopic, targetTopic, delays } = consumerConfig;
   // A topic of another project keeps its full name, because its ID may also exist in this project.
   const shorten = (topic: string): string => topic.replace(`projects/${project}/topics/`, '');
   return {
@@ -40,20 +40,21 @@ export const topologyBlock = (consumers: readonly Consumer[]): Block => ({
 
 function rowOf(
   { consumer, kind, from, to, queues, ...counts }: Consumer,
-  all: readonly Consumer[],
+  allConsumers: readonly Consumer[],
 ): readonly Cell[] {
   const cell = (
     count: Count,
-    [one, many]: readonly [string, string?],
+    [singular, plural]: readonly [string, string?],
     action: string,
     { tone, ...input }: Values & Readonly<{ tone?: 'warning' | 'error' }> = {},
   ): Cell => {
-    const text = countText(count, one, many);
+    const text = countText(count, singular, plural);
     return text && { ...link(text, action, { consumer, ...input }), ...(tone && { tone }) };
   };
   const tasks = countText(counts.queuedTasks, 'task', 'tasks');
   // The task count of a shared queue includes the tasks of other consumers.
-  const isShared = all.filter((other) => other.queues?.some((queue) => queues?.includes(queue))).length > 1;
+  const isShared =
+    allConsumers.filter((other) => other.queues?.some((queue) => queues?.includes(queue))).length > 1;
   return [
     from,
     link(consumer, 'traffic', { consumer }),

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sleep } from '../../core/clock.ts';
 import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
-import { notReadable } from '../core/deployment.ts';
+import { notReadableError } from '../core/deployment.ts';
 import { perform } from '../perform.ts';
 
 test('the overview fails if Desk has no permission to read the subscriptions', async () => {
   const { desk, clock } = deskWorld();
-  const cloud = new Proxy(desk.cloud, { get: () => () => Promise.reject(notReadable('denied')) });
+  const cloud = new Proxy(desk.cloud, { get: () => () => Promise.reject(notReadableError('denied')) });
   const description = { ...desk.description, functions: desk.description.functions.slice(1) };
   const { exitCode, view } = await clock.until(
     perform({ ...desk, cloud, description }, EDITOR, 'overview', {}),

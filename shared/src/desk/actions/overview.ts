@@ -1,16 +1,16 @@
 /** Desk's first page: the problems, each with a link to its fix, and then the topology with its counts. */
 import { action } from '../core/action.ts';
-import { askingOnce } from '../core/cloud.ts';
+import { withCachedReads } from '../core/cloud.ts';
 import type { Desk } from '../core/desk.ts';
 import { type Block, type Link, link, type Values } from '../core/view.ts';
-import { countOpen } from '../dead-letters/lists.ts';
+import { countOpenDeadLetters } from '../dead-letters/lists.ts';
 import { diagnose, type Finding, hasPassed } from '../diagnosis/doctor.ts';
-import { tallyOf } from './diagnosis.ts';
-import { jobWatch } from './jobs.ts';
-import { outboxWatches } from './outbox.ts';
+import { summarizeFindings } from './diagnosis.ts';
+import { deadJobsCheck } from './jobs.ts';
+import { outboxChecks } from './outbox.ts';
 import { type Count, type Counts, countText, readCounts } from './overview-counts.ts';
 import { routeOf, topologyBlock } from './overview-topology.ts';
-import { sagaWatches } from './sagas.ts';
+import { sagaChecks } from './sagas.ts';
 import { findStalls } from './stalls.ts';
 
 export const overview = action({
@@ -37,21 +37,21 @@ export const overview = action({
 
 type Overview = Awaited<ReturnType<typeof readOverview>>;
 
-async function readOverview(given: Desk) {
-  const desk = { ...given, cloud: { ...given.cloud, ...askingOnce(given.cloud) } };
+async function readOverview(baseDesk: Desk) {
+  const desk = { ...baseDesk, cloud: { ...baseDesk.cloud, ...withCachedReads(baseDesk.cloud) } };
   const { description } = desk;
   const [{ at, findings }, consumers, { stuck, unread }, stalls, openDeadLetters] = await Promise.all([
     diagnose(desk),
     Promise.all(
-      description.functions.map(async (described) => ({
-        ...(await readCounts(desk, described)),
-        ...routeOf(description, described),
+      description.functions.map(async (consumerConfig) => ({
+        ...(await readCounts(desk, consumerConfig)),
+        ...routeOf(description, consumerConfig),
       })),
     ),
     findStuckWork(desk),
     findStalls(desk),
     // This total includes the republisher's dead letters and those of removed consumers.
-    countOpen(desk.records).catch((): Count => 'unknown'),
+    countOpenDeadLetters(desk.records).catch((): Count => 'unknown'),
   ]);
   return {
     at,
@@ -65,16 +65,16 @@ async function readOverview(given: Desk) {
     problems: findings.filter(({ status }) => status === 'fail' || status === 'warn'),
     functions: consumers.map((counts) => ({
       ...counts,
-      checks: tallyOf(findings.filter((finding) => finding.consumers.includes(counts.consumer))),
+      checks: summarizeFindings(findings.filter((finding) => finding.consumers.includes(counts.consumer))),
     })),
   };
 }
 
 /** Reads the outboxes, sagas and jobs. `unread` names the stores that could not be read. */
 async function findStuckWork(desk: Desk) {
-  const watches = [...outboxWatches(desk), ...sagaWatches(desk), jobWatch(desk)];
+  const checks = [...outboxChecks(desk), ...sagaChecks(desk), deadJobsCheck(desk)];
   const results = await Promise.all(
-    watches.map(async (watch) => ({ watch, found: await watch.holds().catch(() => undefined) })),
+    checks.map(async (check) => ({ watch: check, found: await check.holds().catch(() => undefined) })),
   );
   return {
     stuck: results.flatMap(({ watch, found }) =>
@@ -92,22 +92,25 @@ function listProblems(result: Overview): readonly Link[] {
   const failures = problems.filter(({ status }) => status === 'fail');
   const [unreadable, ...others] = result.unreadable;
   const deadLetters = countText(openDeadLetters, 'dead letter needs', 'dead letters need');
-  const more = others.length > 0 ? ` and ${others.length} more` : '';
-  const all = [
+  const moreSuffix = others.length > 0 ? ` and ${others.length} more` : '';
+  const problemLinks = [
     !passed && failures.length === 0 && link('Desk could not read the subscriptions.', 'doctor'),
     ...failures.map(findingLink),
-    unreadable !== undefined && { ...unreadable, text: `Desk could not read ${unreadable.text}${more}.` },
+    unreadable !== undefined && {
+      ...unreadable,
+      text: `Desk could not read ${unreadable.text}${moreSuffix}.`,
+    },
     deadLetters !== undefined && link(`${deadLetters} a decision.`, 'dead-letters list'),
     ...functions.flatMap(consumerProblems),
     ...stuck,
     ...problems.filter(({ status }) => status === 'warn').map(findingLink),
   ].filter((problem) => problem !== false);
   // Several checks can fail with the same error.
-  return distinct(all);
+  return uniqueByText(problemLinks);
 }
 
-const distinct = (all: readonly Link[]): readonly Link[] => [
-  ...new Map(all.map((each) => [each.text, each])).values(),
+const uniqueByText = (allLinks: readonly Link[]): readonly Link[] => [
+  ...new Map(allLinks.map((item) => [item.text, item])).values(),
 ];
 
 const findingLink = ({ text, consumers }: Finding): Link =>
@@ -136,12 +139,12 @@ function consumerProblems({ consumer, crossed, ...counts }: Counts): readonly Li
 function listUnreadable(
   total: Count,
   consumers: readonly Counts[],
-  others: readonly Link[],
+  otherLinks: readonly Link[],
 ): readonly Link[] {
-  const ifUnknown = (counts: readonly Count[], subject: string, page: string, input: Values = {}) =>
+  const linkIfUnknown = (counts: readonly Count[], subject: string, page: string, input: Values = {}) =>
     counts.includes('unknown') ? [link(subject, page, input)] : [];
-  const all = [
-    ...ifUnknown(
+  const unreadableLinks = [
+    ...linkIfUnknown(
       [total, ...consumers.map(({ deadLetters }) => deadLetters)],
       'the dead letters',
       'dead-letters list',
@@ -150,14 +153,14 @@ function listUnreadable(
       const streams = [counts.blockedStreams, counts.waitingStreams];
       const schedules = [counts.pendingSchedules, counts.lateSchedules];
       return [
-        ...ifUnknown(streams, `the streams of ${consumer}`, 'streams list', { consumer }),
-        ...ifUnknown(schedules, `the schedules of ${consumer}`, 'schedules list', { consumer }),
-        ...ifUnknown([counts.outboxSeconds], `the outbox of ${consumer}`, 'outbox status', { consumer }),
+        ...linkIfUnknown(streams, `the streams of ${consumer}`, 'streams list', { consumer }),
+        ...linkIfUnknown(schedules, `the schedules of ${consumer}`, 'schedules list', { consumer }),
+        ...linkIfUnknown([counts.outboxSeconds], `the outbox of ${consumer}`, 'outbox status', { consumer }),
       ];
     }),
-    ...others,
+    ...otherLinks,
   ];
-  return distinct(all);
+  return uniqueByText(unreadableLinks);
 }
 
 function missingDataBlock(result: Overview): Block | false {

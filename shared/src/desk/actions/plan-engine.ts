@@ -5,35 +5,35 @@ import type { Swept } from '../../core/sweep.ts';
 import { discard, edit, restore } from '../dead-letters/changes.ts';
 import { relaunch } from '../dead-letters/relaunch.ts';
 import { type Desk, notFound } from '../core/desk.ts';
-import { JOB_KINDS } from './jobs.ts';
+import { JOB_PLAN_KINDS } from './jobs.ts';
 import { replay } from './replay.ts';
-import { SAGA_KINDS } from './sagas.ts';
-import { SCHEDULE_KINDS } from './schedule-plans.ts';
-import { STREAM_KINDS } from './stream-plans.ts';
-import { drive, type Until } from '../plans/drive.ts';
-import type { Kind } from '../plans/kind.ts';
-import { ACTIVE, isActive, type Plan } from '../plans/plan.ts';
+import { SAGA_PLAN_KINDS } from './sagas.ts';
+import { SCHEDULE_PLAN_KINDS } from './schedule-plans.ts';
+import { STREAM_PLAN_KINDS } from './stream-plans.ts';
+import { drivePlan, type RunLimits } from '../plans/drive.ts';
+import type { PlanKind } from '../plans/kind.ts';
+import { ACTIVE_PLANS_RANGE, isActive, type Plan } from '../plans/plan.ts';
 
-export const KINDS: readonly Kind[] = [
+export const PLAN_KINDS: readonly PlanKind[] = [
   relaunch,
   edit,
   discard,
   restore,
-  ...STREAM_KINDS,
-  ...SCHEDULE_KINDS,
-  ...SAGA_KINDS,
-  ...JOB_KINDS,
+  ...STREAM_PLAN_KINDS,
+  ...SCHEDULE_PLAN_KINDS,
+  ...SAGA_PLAN_KINDS,
+  ...JOB_PLAN_KINDS,
   replay,
 ];
 
-export function kindOf({ action }: Pick<Plan, 'action'>): Kind {
-  const found = KINDS.find(({ name }) => name === action);
-  if (found === undefined) throw notFound(`action ${action} in this version of Desk`);
-  return found;
+export function planKindOf({ action }: Pick<Plan, 'action'>): PlanKind {
+  const planKind = PLAN_KINDS.find(({ name }) => name === action);
+  if (planKind === undefined) throw notFound(`action ${action} in this version of Desk`);
+  return planKind;
 }
 
 /** Higher than the limit on running plans, because concurrent requests can exceed that limit. */
-const MOST_SWEPT = 20;
+const MAX_PLANS_PER_SWEEP = 20;
 
 /**
  * Runs every unfinished plan until it ends or the monotonic clock reaches `until.deadline`. If there is no such plan,
@@ -42,27 +42,30 @@ const MOST_SWEPT = 20;
  * @example
  * await sweepPlans(desk, contextFor(desk.clock, { consumer: 'desk' }));
  */
-export async function sweepPlans(desk: Desk, until: Until): Promise<Swept> {
-  is.holding({ records: is.isObject })('desk', desk);
-  is.holding({ deadline: is.number, signal: is.signal })('until', until);
-  const { items, next } = await desk.records.list<Plan>('plans', { ...ACTIVE, limit: MOST_SWEPT });
-  const driven = await Promise.all(items.map(({ value }) => tryToDrive(desk, value, until)));
+export async function sweepPlans(desk: Desk, limits: RunLimits): Promise<Swept> {
+  is.withProperties({ records: is.isObject })('desk', desk);
+  is.withProperties({ deadline: is.number, signal: is.signal })('until', limits);
+  const { items, next } = await desk.records.list<Plan>('plans', {
+    ...ACTIVE_PLANS_RANGE,
+    limit: MAX_PLANS_PER_SWEEP,
+  });
+  const advancedPlans = await Promise.all(items.map(({ value }) => tryToRunPlan(desk, value, limits)));
   return {
     due: items.length,
-    done: driven.filter((plan) => plan !== undefined && !isActive(plan)).length,
-    failed: driven.filter((plan) => plan === undefined).length,
+    done: advancedPlans.filter((plan) => plan !== undefined && !isActive(plan)).length,
+    failed: advancedPlans.filter((plan) => plan === undefined).length,
     isWhole: next === undefined,
   };
 }
 
 /** Returns undefined on failure. The plan keeps its last stored state, and a later sweep continues it. */
-export async function tryToDrive(
+export async function tryToRunPlan(
   desk: Desk,
   plan: Pick<Plan, 'id' | 'action'>,
-  until: Until,
+  limits: RunLimits,
 ): Promise<Plan | undefined> {
   try {
-    return await drive(desk, kindOf(plan), plan.id, until);
+    return await drivePlan(desk, planKindOf(plan), plan.id, limits);
   } catch (error) {
     desk.log.warn('A plan was interrupted. The next sweep will continue it.', {
       plan: plan.id,

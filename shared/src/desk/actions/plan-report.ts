@@ -1,6 +1,6 @@
 /** The report of a plan: its state, its dry run and one page of its items. */
-import { cutText } from '../../dead-letter/cut-text.ts';
-import { type Actor, seesData } from '../core/action.ts';
+import { truncateText } from '../../dead-letter/cut-text.ts';
+import { type Actor, canSeeData } from '../core/action.ts';
 import { inputText } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { labelOf } from '../core/labels.ts';
@@ -8,10 +8,10 @@ import { type Parameters, parseInput } from '../core/parameters.ts';
 import { type Block, type Cell, link, links, nextPage, type View } from '../core/view.ts';
 import { hasNextStep, isInCanary } from '../plans/decide.ts';
 import { DEFAULT_WAIT } from '../plans/kind.ts';
-import { kindOf } from './plan-engine.ts';
+import { planKindOf } from './plan-engine.ts';
 import {
-  CHUNK,
-  DRAFT_MS,
+  CHUNK_SIZE,
+  DRAFT_VALIDITY_MS,
   type Item,
   type Plan,
   progressOf,
@@ -20,13 +20,13 @@ import {
   statusText,
 } from '../plans/plan.ts';
 
-export function summaryOf(plan: Plan, nowMs: number) {
+export function summarizePlan(plan: Plan, nowMs: number) {
   const { id, action, draftedBy, draftedAtMs, applied, counts, note } = plan;
-  const isVoid = plan.state === 'draft' && nowMs > draftedAtMs + DRAFT_MS;
+  const isExpired = plan.state === 'draft' && nowMs > draftedAtMs + DRAFT_VALIDITY_MS;
   return {
     id,
     action,
-    state: isVoid ? ('void' as const) : plan.state,
+    state: isExpired ? ('void' as const) : plan.state,
     draftedBy,
     draftedAtMs,
     applied,
@@ -35,29 +35,29 @@ export function summaryOf(plan: Plan, nowMs: number) {
   };
 }
 
-const isEmptyDraft = ({ state, counts }: ReturnType<typeof summaryOf> | Plan): boolean =>
+const isEmptyDraft = ({ state, counts }: ReturnType<typeof summarizePlan> | Plan): boolean =>
   state === 'draft' && counts.pending === 0;
 
 type Page = Readonly<{ status?: Status | undefined; pageSize: number; pageToken?: number | undefined }>;
 
-export async function reportOf(desk: Desk, plan: Plan, actor: Actor, page: Page = { pageSize: 20 }) {
-  const kind = kindOf(plan);
+export async function buildPlanReport(desk: Desk, plan: Plan, actor: Actor, page: Page = { pageSize: 20 }) {
+  const kind = planKindOf(plan);
   const input = parseInput(kind.parameters, plan.input);
-  const { items, next } = await itemsOf(desk, plan, page);
+  const { items, next } = await readItemsPage(desk, plan, page);
   const classes = plan.classes.map(({ name }) => name);
   const steps =
     isEmptyDraft(plan) && items[0]
       ? kind.instead?.(input, classes, items[0])
       : [plan.state === 'done' && kind.afterwards?.(input)];
   return {
-    ...summaryOf(plan, desk.clock.now()),
-    input: seesData(actor) ? inputText(input) : 'hidden',
+    ...summarizePlan(plan, desk.clock.now()),
+    input: canSeeData(actor) ? inputText(input) : 'hidden',
     title: kind.title,
-    options: seesData(actor) ? listOptions(kind.parameters, input) : [],
+    options: canSeeData(actor) ? listOptions(kind.parameters, input) : [],
     warning: kind.warning,
     waitsFor: describeWait(plan),
     remarks: plan.remarks,
-    classes: plan.classes.map((one) => ({ ...one, meaning: kind.classes[one.name] })),
+    classes: plan.classes.map((planClass) => ({ ...planClass, meaning: kind.classes[planClass.name] })),
     items: items.map((item) => {
       const { id, class: name, status, note } = item;
       return { id, class: name, status, note, page: kind.page?.(input, item) };
@@ -77,7 +77,7 @@ function listOptions(parameters: Parameters, input: Plan['input']): readonly (re
       : [value === true ? 'yes' : value].flat().map(String).join(', ');
     // The page also shows the plan's own state.
     const label = name === 'state' ? 'State of the items' : labelOf(name);
-    return text === '' ? [] : [[label, cutText(text, 400)] as const];
+    return text === '' ? [] : [[label, truncateText(text, 400)] as const];
   });
 }
 
@@ -91,35 +91,37 @@ function describeWait(plan: Plan): string | undefined {
   );
 }
 
-export type Report = Awaited<ReturnType<typeof reportOf>>;
+export type PlanReport = Awaited<ReturnType<typeof buildPlanReport>>;
 
-async function itemsOf({ records }: Desk, plan: Plan, { status, pageSize, pageToken = 0 }: Page) {
+async function readItemsPage({ records }: Desk, plan: Plan, { status, pageSize, pageToken = 0 }: Page) {
   const items: Item[] = [];
-  const all = status === undefined ? plan.size : plan.counts[status];
+  const matchingCount = status === undefined ? plan.size : plan.counts[status];
   let chunk: readonly Item[] = [];
-  for (let index = pageToken; index < plan.size && items.length < all; index += 1) {
+  for (let index = pageToken; index < plan.size && items.length < matchingCount; index += 1) {
     if (items.length === pageSize) return { items, next: index };
-    if (index === pageToken || index % CHUNK === 0)
-      chunk = await readChunk(records, plan, Math.floor(index / CHUNK));
-    const item = chunk[index % CHUNK];
+    if (index === pageToken || index % CHUNK_SIZE === 0)
+      chunk = await readChunk(records, plan, Math.floor(index / CHUNK_SIZE));
+    const item = chunk[index % CHUNK_SIZE];
     if (item !== undefined && (status ?? item.status) === item.status) items.push(item);
   }
   return { items };
 }
 
-export function stateCell(plan: ReturnType<typeof summaryOf>): Cell {
+export function stateCell(plan: ReturnType<typeof summarizePlan>): Cell {
   const { state, counts } = plan;
-  if (state === 'void') return `expired: not applied within ${DRAFT_MS / 60_000} minutes`;
+  if (state === 'void') return `expired: not applied within ${DRAFT_VALIDITY_MS / 60_000} minutes`;
   if (state === 'stopped') return { text: state, tone: 'error' };
   if (state === 'done') return { text: state, tone: counts.failed > 0 ? 'warning' : 'good' };
   return state === 'running' && isInCanary(plan) ? 'running its canary' : state;
 }
 
-export function reportView(report: Report, { status, pageSize }: Partial<Page> = {}): View {
+export function reportView(report: PlanReport, { status, pageSize }: Partial<Page> = {}): View {
   const { id, state, applied, counts, warning } = report;
   const canApply = state === 'draft' && counts.pending > 0;
-  const only = (one: Status) =>
-    counts[one] > 0 && one !== status && link(`Only ${one} items`, 'plans show', { id, status: one });
+  const statusFilterLink = (itemStatus: Status) =>
+    counts[itemStatus] > 0 &&
+    itemStatus !== status &&
+    link(`Only ${itemStatus} items`, 'plans show', { id, status: itemStatus });
   return [
     {
       kind: 'facts',
@@ -175,6 +177,7 @@ export function reportView(report: Report, { status, pageSize }: Partial<Page> =
       empty: 'No item has this status.',
     },
     nextPage('plans show', { id, status, pageSize }, report.nextPageToken),
-    report.nextPageToken !== undefined && links(only('failed'), only('changed'), only('excluded')),
+    report.nextPageToken !== undefined &&
+      links(statusFilterLink('failed'), statusFilterLink('changed'), statusFilterLink('excluded')),
   ];
 }

@@ -1,37 +1,37 @@
 /** The actions that draft, list, show, apply, pause, resume and stop plans. */
 import { PermanentError } from '../../core/errors.ts';
 import { type Action, action, type Actor, hasRole } from '../core/action.ts';
-import { type Desk, notPossible } from '../core/desk.ts';
+import { type Desk, notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { rangeOf } from '../core/records.ts';
 import { link, links, nextPage } from '../core/view.ts';
-import { draft } from '../plans/draft.ts';
-import { finalRecord } from '../plans/drive.ts';
-import { KINDS, tryToDrive } from './plan-engine.ts';
+import { draftPlan } from '../plans/draft.ts';
+import { finalAuditWrites } from '../plans/drive.ts';
+import { PLAN_KINDS, tryToRunPlan } from './plan-engine.ts';
 import {
-  ACTIVE,
+  ACTIVE_PLANS_RANGE,
   changePlan,
-  DRAFT_MS,
+  DRAFT_VALIDITY_MS,
   isActive,
   type Plan,
   progressOf,
   readPlan,
   STATUSES,
 } from '../plans/plan.ts';
-import { type Report, reportOf, reportView, stateCell, summaryOf } from './plan-report.ts';
+import { type PlanReport, buildPlanReport, reportView, stateCell, summarizePlan } from './plan-report.ts';
 
-const ID = parameter.required(parameter.text('the ID of the plan'));
-const MOST_ACTIVE = 4;
+const PLAN_ID = parameter.required(parameter.text('the ID of the plan'));
+const MAX_ACTIVE_PLANS = 4;
 /** A small plan ends within the request that applies it. The sweep drives the rest of a larger one. */
-const FIRST_ROUNDS_MS = 1_500;
+const INLINE_RUN_MS = 1_500;
 
-const CHANGES_A_PLAN = {
-  view: (report: Report) => reportView(report),
-  next: ({ id }: Report) => ({ action: 'plans show', input: { id } }),
-  outcome: (report: Report) => `plan ${report.id} is ${report.state}: ${progressOf(report)}`,
+const PLAN_RESULT_DEFAULTS = {
+  view: (report: PlanReport) => reportView(report),
+  next: ({ id }: PlanReport) => ({ action: 'plans show', input: { id } }),
+  outcome: (report: PlanReport) => `plan ${report.id} is ${report.state}: ${progressOf(report)}`,
 };
 
-export const DRAFTS: readonly Action[] = KINDS.map((kind) => {
+export const DRAFT_ACTIONS: readonly Action[] = PLAN_KINDS.map((kind) => {
   const { name, title, summary, role, parameters, operand } = kind;
   return action({
     name,
@@ -41,8 +41,9 @@ export const DRAFTS: readonly Action[] = KINDS.map((kind) => {
     parameters,
     ...(operand !== undefined && { operand }),
     isDraft: true,
-    run: async (desk, input, actor) => reportOf(desk, await draft(desk, kind, input, actor), actor),
-    ...CHANGES_A_PLAN,
+    run: async (desk, input, actor) =>
+      buildPlanReport(desk, await draftPlan(desk, kind, input, actor), actor),
+    ...PLAN_RESULT_DEFAULTS,
     exitCode: () => 3,
   });
 });
@@ -53,7 +54,7 @@ const list = action({
   summary: 'Lists the plans of the last 90 days and their progress, newest first.',
   role: 'viewer',
   isInMenu: true,
-  parameters: parameter.PAGE,
+  parameters: parameter.PAGINATION,
   async run({ records, clock }, { pageSize: limit, pageToken: after }) {
     const page = await records.list<Plan>('plans', {
       ...rangeOf('byTime', ''),
@@ -61,7 +62,10 @@ const list = action({
       after,
       isDescending: true,
     });
-    return { plans: page.items.map(({ value }) => summaryOf(value, clock.now())), nextPageToken: page.next };
+    return {
+      plans: page.items.map(({ value }) => summarizePlan(value, clock.now())),
+      nextPageToken: page.next,
+    };
   },
   view: ({ plans, nextPageToken }, input) => [
     {
@@ -70,7 +74,7 @@ const list = action({
       columns: ['Plan', 'Action', 'State', 'Items', 'Drafted', 'By', 'Reason'],
       rows: plans.map((plan) => [
         link(plan.id, 'plans show', { id: plan.id }),
-        KINDS.find(({ name }) => name === plan.action)?.title ?? plan.action,
+        PLAN_KINDS.find(({ name }) => name === plan.action)?.title ?? plan.action,
         stateCell(plan),
         progressOf(plan),
         new Date(plan.draftedAtMs),
@@ -92,13 +96,13 @@ const show = action({
   isLive: true,
   operand: 'id',
   parameters: {
-    id: ID,
+    id: PLAN_ID,
     status: parameter.choice('only the items with this status', STATUSES),
-    pageSize: parameter.PAGE.pageSize,
-    pageToken: parameter.whole('nextPageToken of the previous page', 0),
+    pageSize: parameter.PAGINATION.pageSize,
+    pageToken: parameter.integer('nextPageToken of the previous page', 0),
   },
   run: async (desk, input, actor) =>
-    reportOf(desk, (await readPlan(desk.records, input.id)).value, actor, input),
+    buildPlanReport(desk, (await readPlan(desk.records, input.id)).value, actor, input),
   view: reportView,
 });
 
@@ -110,14 +114,17 @@ async function transition(
   from: readonly Plan['state'][],
   to: Pick<Plan, 'state' | 'applied' | 'note'>,
   isLimited = true,
-): Promise<Report> {
+): Promise<PlanReport> {
   const { records, clock } = desk;
   const isStart = to.state === 'running';
-  const isFull = isStart && isLimited && (await records.count('plans', ACTIVE, MOST_ACTIVE)) === MOST_ACTIVE;
+  const isAtPlanLimit =
+    isStart &&
+    isLimited &&
+    (await records.count('plans', ACTIVE_PLANS_RANGE, MAX_ACTIVE_PLANS)) === MAX_ACTIVE_PLANS;
   const { plan } = await changePlan(records, id, (before) => {
     if (before.state === to.state) return { plan: before };
     if (!from.includes(before.state))
-      throw notPossible(
+      throw notPossibleError(
         `Plan ${id} is ${before.state}, but this action needs the state ${from.join(' or ')}.`,
       );
     if (isStart && !hasRole(actor, before.role))
@@ -125,23 +132,23 @@ async function transition(
         'DESK_FORBIDDEN',
         `Plan ${id} needs the role ${before.role}, but your role is ${actor.role}.`,
       );
-    if (summaryOf(before, clock.now()).state === 'void')
-      throw notPossible(
-        `The dry run of plan ${id} is older than ${DRAFT_MS / 60_000} minutes. Draft the plan again.`,
+    if (summarizePlan(before, clock.now()).state === 'void')
+      throw notPossibleError(
+        `The dry run of plan ${id} is older than ${DRAFT_VALIDITY_MS / 60_000} minutes. Draft the plan again.`,
       );
-    if (isFull && !isActive(before))
-      throw notPossible(
-        `${MOST_ACTIVE} plans are running, which is the limit. Wait for one to finish, or pause one.`,
+    if (isAtPlanLimit && !isActive(before))
+      throw notPossibleError(
+        `${MAX_ACTIVE_PLANS} plans are running, which is the limit. Wait for one to finish, or pause one.`,
       );
     const after = { ...before, note: undefined, ...to };
-    return { plan: after, writes: finalRecord(before, after, clock.now()) };
+    return { plan: after, writes: finalAuditWrites(before, after, clock.now()) };
   });
-  const until = { deadline: clock.monotonic() + FIRST_ROUNDS_MS, signal: new AbortController().signal };
-  return reportOf(desk, (isStart && (await tryToDrive(desk, plan, until))) || plan, actor);
+  const limits = { deadline: clock.monotonic() + INLINE_RUN_MS, signal: new AbortController().signal };
+  return buildPlanReport(desk, (isStart && (await tryToRunPlan(desk, plan, limits))) || plan, actor);
 }
 
 /** Applies a draft with one item. It adds almost no load, so the limit on running plans does not apply. */
-export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string): Promise<Report> =>
+export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string): Promise<PlanReport> =>
   transition(
     desk,
     actor,
@@ -151,18 +158,23 @@ export const applySingle = (desk: Desk, actor: Actor, id: string, reason: string
     false,
   );
 
-const CONTROL = { role: 'operator', operand: 'id', parameters: { id: ID }, ...CHANGES_A_PLAN } as const;
+const CONTROL_DEFAULTS = {
+  role: 'operator',
+  operand: 'id',
+  parameters: { id: PLAN_ID },
+  ...PLAN_RESULT_DEFAULTS,
+} as const;
 
 export const PLAN_ACTIONS: readonly Action[] = [
   list,
   show,
   action({
-    ...CONTROL,
+    ...CONTROL_DEFAULTS,
     name: 'plans apply',
     title: 'Apply the plan',
     summary: 'Runs a draft: first one item, then ten, then a hundred, then the rest at its rate.',
     parameters: {
-      id: ID,
+      id: PLAN_ID,
       reason: parameter.required(parameter.text('why you make this change, for the audit log')),
     },
     run: (desk, { id, reason }, actor) =>
@@ -173,21 +185,21 @@ export const PLAN_ACTIONS: readonly Action[] = [
     outcome: ({ id }) => `plan ${id} was applied`,
   }),
   action({
-    ...CONTROL,
+    ...CONTROL_DEFAULTS,
     name: 'plans pause',
     title: 'Pause the plan',
     summary: 'Starts no more items until you resume the plan.',
     run: (desk, { id }, actor) => transition(desk, actor, id, ['running'], { state: 'paused' }),
   }),
   action({
-    ...CONTROL,
+    ...CONTROL_DEFAULTS,
     name: 'plans resume',
     title: 'Resume the plan',
     summary: 'Continues a paused plan.',
     run: (desk, { id }, actor) => transition(desk, actor, id, ['paused'], { state: 'running' }),
   }),
   action({
-    ...CONTROL,
+    ...CONTROL_DEFAULTS,
     name: 'plans stop',
     title: 'Stop the plan',
     summary: 'Ends the plan permanently. Finished items are not undone.',

@@ -10,13 +10,13 @@ import { functionsOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { rounded } from '../core/traffic.ts';
-import { findReceipt, newProbe } from '../dead-letters/probe-message.ts';
-import { fail, type Judgement, ok, skipped } from '../diagnosis/checks/check.ts';
-import { judgeError } from '../diagnosis/doctor.ts';
-import { problemBlocks, tallyOf } from './diagnosis.ts';
+import { roundToTenth } from '../core/traffic.ts';
+import { findProbeReceipt, newProbe } from '../dead-letters/probe-message.ts';
+import { fail, type CheckResult, ok, skipped } from '../diagnosis/checks/check.ts';
+import { errorToCheckResult } from '../diagnosis/doctor.ts';
+import { problemBlocks, summarizeFindings } from './diagnosis.ts';
 
-const POLL_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 export const probe = action({
   name: 'doctor probe',
@@ -27,17 +27,17 @@ export const probe = action({
   parameters: {
     consumer: parameter.text('only this function'),
     waitSeconds: parameter.withDefault(
-      parameter.whole('how many seconds to wait for each function, up to 300', 1, 300),
+      parameter.integer('how many seconds to wait for each function, up to 300', 1, 300),
       30,
     ),
   },
   async run(desk, { consumer, waitSeconds }) {
-    const probing = functionsOf(desk.description, consumer).map(async (described) => ({
+    const pendingProbes = functionsOf(desk.description, consumer).map(async (consumerConfig) => ({
       check: 'probe',
-      consumers: [described.consumer],
-      ...(await probeOne(desk, described, waitSeconds).catch(judgeError)),
+      consumers: [consumerConfig.consumer],
+      ...(await probeFunction(desk, consumerConfig, waitSeconds).catch(errorToCheckResult)),
     }));
-    return { findings: await Promise.all(probing) };
+    return { findings: await Promise.all(pendingProbes) };
   },
   view: ({ findings }) => [
     ...problemBlocks(findings),
@@ -49,31 +49,35 @@ export const probe = action({
       empty: 'The description has no function.',
     },
   ],
-  outcome: ({ findings }) => tallyOf(findings),
+  outcome: ({ findings }) => summarizeFindings(findings),
   exitCode: ({ findings }) => (findings.every(({ status }) => status === 'ok') ? 0 : 1),
 });
 
-async function probeOne(desk: Desk, described: DescribedFunction, waitSeconds: number): Promise<Judgement> {
+async function probeFunction(
+  desk: Desk,
+  consumerConfig: DescribedFunction,
+  waitSeconds: number,
+): Promise<CheckResult> {
   const { clock } = desk;
-  const { consumer, source, returnTopic, delays } = described;
+  const { consumer, source, returnTopic, delays } = consumerConfig;
   if (returnTopic === undefined)
     return skipped(`${consumer} has no returnTopic, and its source topic may have other subscribers.`);
-  const ledger = delays && delays.ledger !== 'off' ? desk.storesOf(described).ledger : undefined;
+  const ledger = delays && delays.ledger !== 'off' ? desk.storesOf(consumerConfig).ledger : undefined;
   const remedy = `Run the checks (desk doctor), and read the log of ${consumer}${ledger ? '' : ' and of the dead-letters function'}.`;
   const { key, message } = newProbe(returnTopic);
-  const beganAt = clock.monotonic();
-  const seconds = (): number => rounded((clock.monotonic() - beganAt) / 1_000);
+  const startedAt = clock.monotonic();
+  const elapsedSeconds = (): number => roundToTenth((clock.monotonic() - startedAt) / 1_000);
   await desk.publisher.publish(message);
   do {
-    await sleep(clock, POLL_MS);
+    await sleep(clock, POLL_INTERVAL_MS);
     if ((await ledger?.read(entryId({ consumer, source, key })))?.entry !== undefined)
-      return ok(`${consumer} wrote the probe to its ledger within ${seconds()} s.`);
-    const { reason } = (await findReceipt(desk, key)) ?? {};
+      return ok(`${consumer} wrote the probe to its ledger within ${elapsedSeconds()} s.`);
+    const { reason } = (await findProbeReceipt(desk, key)) ?? {};
     if (reason === undefined) continue;
     return reason === DEBOUNCE_REASON || (ledger === undefined && EXPECTED_REASONS.includes(reason))
-      ? ok(`${consumer} returned the probe through its dead-letter topic within ${seconds()} s.`)
+      ? ok(`${consumer} returned the probe through its dead-letter topic within ${elapsedSeconds()} s.`)
       : fail(`The probe of ${consumer} ended with ${reason}.`, remedy);
-  } while (seconds() < waitSeconds);
+  } while (elapsedSeconds() < waitSeconds);
   return fail(`${consumer} did not handle the probe within ${waitSeconds} s.`, remedy);
 }
 

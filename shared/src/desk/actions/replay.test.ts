@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '../../core/message.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
-import type { Report } from './plan-report.ts';
+import type { PlanReport } from './plan-report.ts';
 
 /**
  * Publishes one batch with a single publish time. The function receives it only if `isDelivered` is true. The fake
@@ -39,7 +39,7 @@ async function afterBatch(messages: readonly Partial<Message>[], isDelivered = f
   };
 }
 
-const classesOf = ({ items }: Report) => items.map((item) => item.class).toSorted();
+const classesOf = ({ items }: PlanReport) => items.map((item) => item.class).toSorted();
 const SCHEDULE = { attributes: { scheduleKey: 'k', deliverAt: '2030-02-01T00:00:00Z' } };
 const REPLACEMENT = { attributes: { scheduleKey: 'k', deliverAt: '2030-03-01T00:00:00Z' } };
 const CANCEL = { attributes: { scheduleKey: 'k', cancel: 'true' } };

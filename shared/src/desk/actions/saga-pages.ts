@@ -1,16 +1,22 @@
 /** The list of saga instances by state, and the page of one instance. */
-import { refused } from '../../core/errors.ts';
-import { openAction } from '../../sagas/instance.ts';
+import { optionError } from '../../core/errors.ts';
+import { awaitedActionOf } from '../../sagas/instance.ts';
 import { SAGA_TIMES } from '../../sagas/saga-store.ts';
 import { type SagaStepView, type SagaView, stepNote } from '../../sagas/view.ts';
-import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, consumerChoice } from '../core/consumers.ts';
-import { type Desk, functionOf, notFound } from '../core/desk.ts';
+import { type Action, action, canSeeData } from '../core/action.ts';
+import { CONSUMER_PARAMETER, consumerLinks } from '../core/consumers.ts';
+import { type Desk, selectConsumer, notFound } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { type Block, type Cell, link, links, nextPage, onThisPage } from '../core/view.ts';
+import { type Block, type Cell, link, links, nextPage, pageQualifier } from '../core/view.ts';
 import { jsonPreview } from './json-preview.ts';
 import { sagaTimeline } from './saga-timeline.ts';
-import { findOrchestrators, nameOf, partsOf, possibleOrchestrators, sagasOf } from './sagas.ts';
+import {
+  findOrchestrators,
+  instanceNameOf,
+  splitInstanceName,
+  possibleOrchestrators,
+  sagasOf,
+} from './sagas.ts';
 
 const STATES = ['all', 'parked', 'running', 'compensating', 'completed', 'compensated'] as const;
 type State = (typeof STATES)[number];
@@ -35,10 +41,10 @@ function queryOf(state: State) {
 
 function describeProgress({ state, steps, reason }: SagaView): string {
   if (state === 'compensated') return reason ?? '';
-  const open = steps.filter((step) => openAction(step) !== undefined).map(({ name }) => name);
-  if (state === 'compensating') return `Undoing ${open.join(', ')}`;
-  const passed = steps.filter(({ status }) => status === 'done' || status === 'skipped').length;
-  return `${passed} of ${steps.length} steps${open.length > 0 ? `, waiting for ${open.join(', ')}` : ''}`;
+  const openStepNames = steps.filter((step) => awaitedActionOf(step) !== undefined).map(({ name }) => name);
+  if (state === 'compensating') return `Undoing ${openStepNames.join(', ')}`;
+  const finishedCount = steps.filter(({ status }) => status === 'done' || status === 'skipped').length;
+  return `${finishedCount} of ${steps.length} steps${openStepNames.length > 0 ? `, waiting for ${openStepNames.join(', ')}` : ''}`;
 }
 
 const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
@@ -47,11 +53,14 @@ const NO_ORCHESTRATOR =
   'No sagas yet. A saga appears here if a saga function runs it, or after your app has started its first instance.';
 
 async function selectOrchestrator(desk: Desk, consumer: string | undefined) {
-  const found = await findOrchestrators(desk);
-  const possible = possibleOrchestrators(desk);
-  const described = consumer === undefined ? (found[0] ?? possible[0]) : functionOf(possible, consumer);
-  const otherConsumers = found.filter((one) => one !== described).map((one) => one.consumer);
-  return { described, otherConsumers, hasSagas: found.length > 0 };
+  const orchestrators = await findOrchestrators(desk);
+  const candidates = possibleOrchestrators(desk);
+  const orchestrator =
+    consumer === undefined ? (orchestrators[0] ?? candidates[0]) : selectConsumer(candidates, consumer);
+  const otherConsumers = orchestrators
+    .filter((other) => other !== orchestrator)
+    .map((other) => other.consumer);
+  return { described: orchestrator, otherConsumers, hasSagas: orchestrators.length > 0 };
 }
 
 const list = action({
@@ -62,21 +71,21 @@ const list = action({
   isInMenu: true,
   parameters: {
     state: parameter.withDefault(parameter.choice('only instances in this state', STATES), 'parked'),
-    consumer: CONSUMER,
+    consumer: CONSUMER_PARAMETER,
     saga: parameter.text('only instances of this saga'),
-    ...parameter.PAGE,
+    ...parameter.PAGINATION,
   },
   async run(desk, { state, consumer, saga, pageSize, pageToken }) {
     const { described, ...orchestrators } = await selectOrchestrator(desk, consumer);
     const query = { ...queryOf(state), pageSize, ...(saga && { saga }), ...(pageToken && { pageToken }) };
     const page = described && (await sagasOf(desk, described).list(query));
-    const instances = (page?.sagas ?? []).map((one) => ({
-      name: nameOf(one),
-      state: one.state,
-      startedAt: one.startedAt,
-      problems: one.problems,
-      progress: describeProgress(one),
-      steps: one.steps.map((step) => `${step.name}: ${stepNote(one, step) ?? step.status}`),
+    const instances = (page?.sagas ?? []).map((entry) => ({
+      name: instanceNameOf(entry),
+      state: entry.state,
+      startedAt: entry.startedAt,
+      problems: entry.problems,
+      progress: describeProgress(entry),
+      steps: entry.steps.map((step) => `${step.name}: ${stepNote(entry, step) ?? step.status}`),
     }));
     return { consumer: described?.consumer, ...orchestrators, instances, nextPageToken: page?.nextPageToken };
   },
@@ -94,25 +103,25 @@ const list = action({
       ],
     };
     return [
-      consumerChoice('sagas list', consumer, otherConsumers, { state }),
+      consumerLinks('sagas list', consumer, otherConsumers, { state }),
       {
         kind: 'links',
         label: 'State',
-        links: STATES.map((one) => link(capitalise(one), 'sagas list', { state: one, consumer, saga })),
+        links: STATES.map((entry) => link(capitalise(entry), 'sagas list', { state: entry, consumer, saga })),
         current: capitalise(state),
       },
       {
         kind: 'table',
         title: `${capitalise(state)} instances (orchestrator: ${consumer})`,
         columns: ['Instance', 'State', 'Started', 'Progress', 'Problems'],
-        rows: instances.map((one) => [
-          link(one.name, 'sagas show', { consumer, instance: one.name }),
-          stateCell(one.state, one.problems.length > 0),
-          one.startedAt,
-          one.progress,
-          one.problems.join('; '),
+        rows: instances.map((entry) => [
+          link(entry.name, 'sagas show', { consumer, instance: entry.name }),
+          stateCell(entry.state, entry.problems.length > 0),
+          entry.startedAt,
+          entry.progress,
+          entry.problems.join('; '),
         ]),
-        empty: `No ${adjective}instances${onThisPage(pageToken, nextPageToken)}.`,
+        empty: `No ${adjective}instances${pageQualifier(pageToken, nextPageToken)}.`,
         ...(state === 'parked' && { select }),
       },
       links(state === 'parked' && saga !== undefined && link('Retry all', 'sagas retry', { consumer, saga })),
@@ -127,15 +136,15 @@ const list = action({
   },
 });
 
-const RETENTION = `A finished instance is deleted after ${SAGA_TIMES.endedRetentionMs / 86_400_000} days`;
+const RETENTION_NOTE = `A finished instance is deleted after ${SAGA_TIMES.endedRetentionMs / 86_400_000} days`;
 
 function changeLinks(consumer: string, instance: SagaView): Block | undefined {
   if (!instance.isParked) return undefined;
-  const input = { consumer, instances: [nameOf(instance)] };
+  const input = { consumer, instances: [instanceNameOf(instance)] };
   const isPastPivot = instance.steps.some(({ kind, status }) =>
     kind === 'pivot' ? status === 'done' : kind === 'retriable' && (status === 'doing' || status === 'done'),
   );
-  const settle = ({ name, status }: SagaStepView) =>
+  const settleLink = ({ name, status }: SagaStepView) =>
     link(`Settle step ${name}`, 'sagas settle', {
       ...input,
       step: name,
@@ -144,7 +153,7 @@ function changeLinks(consumer: string, instance: SagaView): Block | undefined {
   return links(
     link('Retry', 'sagas retry', input),
     instance.state === 'running' && !isPastPivot && link('Cancel', 'sagas cancel', input),
-    ...instance.steps.filter(({ problem }) => problem !== undefined).map(settle),
+    ...instance.steps.filter(({ problem }) => problem !== undefined).map(settleLink),
   );
 }
 
@@ -157,27 +166,27 @@ const show = action({
   operand: 'instance',
   parameters: {
     instance: parameter.required(parameter.text('the instance, as SAGA/ID')),
-    consumer: CONSUMER,
+    consumer: CONSUMER_PARAMETER,
   },
   async run(desk, input, actor) {
-    const [saga, id] = partsOf(input.instance);
+    const [saga, id] = splitInstanceName(input.instance);
     if (saga === '' || id === '')
-      throw refused('instance', input.instance, 'SAGA/ID, such as place-order/17');
-    const possible = possibleOrchestrators(desk);
-    for (const described of input.consumer === undefined
-      ? possible
-      : [functionOf(possible, input.consumer)]) {
-      const found = await sagasOf(desk, described).inspect(saga, id);
-      if (found === undefined) continue;
-      const instance = seesData(actor) ? found : withoutData(found);
-      return { consumer: described.consumer, isDataHidden: !seesData(actor), instance };
+      throw optionError('instance', input.instance, 'SAGA/ID, such as place-order/17');
+    const candidates = possibleOrchestrators(desk);
+    for (const orchestrator of input.consumer === undefined
+      ? candidates
+      : [selectConsumer(candidates, input.consumer)]) {
+      const storedInstance = await sagasOf(desk, orchestrator).inspect(saga, id);
+      if (storedInstance === undefined) continue;
+      const instance = canSeeData(actor) ? storedInstance : withoutData(storedInstance);
+      return { consumer: orchestrator.consumer, isDataHidden: !canSeeData(actor), instance };
     }
-    throw notFound(`saga instance ${JSON.stringify(input.instance)}. ${RETENTION}`);
+    throw notFound(`saga instance ${JSON.stringify(input.instance)}. ${RETENTION_NOTE}`);
   },
   view: ({ consumer, isDataHidden, instance }) => [
     {
       kind: 'facts',
-      title: nameOf(instance),
+      title: instanceNameOf(instance),
       facts: [
         ['State', stateCell(instance.state, instance.isParked)],
         ['Cause of compensation', instance.reason],
@@ -205,7 +214,7 @@ const show = action({
     !isDataHidden && { kind: 'data', title: 'Data', text: jsonPreview(instance.data), isFolded: true },
     {
       kind: 'text',
-      text: `An instance stores its last 100 events, and a send time only for commands that await a reply. ${RETENTION}.`,
+      text: `An instance stores its last 100 events, and a send time only for commands that await a reply. ${RETENTION_NOTE}.`,
     },
   ],
 });

@@ -4,11 +4,11 @@ import type { SagaStepView, SagaView } from '../../sagas/view.ts';
 import type { Cell, Table } from '../core/view.ts';
 
 type Tone = 'good' | 'warning' | 'error';
-type Event = Readonly<{ text: string; tone?: Tone; detail?: string | undefined }>;
+type TimelineEvent = Readonly<{ text: string; tone?: Tone; detail?: string | undefined }>;
 type Row = readonly Cell[];
 
 /** By a command's action and its reply's outcome. */
-const REPLIES: Readonly<Record<string, readonly [verb: string, tone: Tone]>> = {
+const REPLY_LABELS: Readonly<Record<string, readonly [verb: string, tone: Tone]>> = {
   'do done': ['succeeded', 'good'],
   'do refused': ['was rejected', 'error'],
   'do cancelled': ['was already cancelled', 'warning'],
@@ -19,7 +19,7 @@ const REPLIES: Readonly<Record<string, readonly [verb: string, tone: Tone]>> = {
   'withdraw withdrawn': ['was withdrawn', 'warning'],
 };
 
-const RESULTS: Readonly<Record<string, string>> = {
+const RESULT_TEXTS: Readonly<Record<string, string>> = {
   tooLate: 'Too late: the saga can no longer be compensated.',
   asked: 'The pivot step was in progress, so its outcome decides.',
   notParked: 'Ignored: the saga was not parked.',
@@ -28,33 +28,33 @@ const RESULTS: Readonly<Record<string, string>> = {
 
 const formatTime = (time: Date): string => `${time.toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 
-const FAILED = ' (failed)';
+const FAILED_SUFFIX = ' (failed)';
 
-function describeEntry({ event, answer }: HistoryEntry): Event {
+function describeEntry({ event, answer }: HistoryEntry): TimelineEvent {
   // The reason of a settlement is free text, and may itself end like a failed event.
-  if (!event.endsWith(FAILED) || (answer ?? 'failed') !== 'failed')
-    return describeEvent(event, RESULTS[answer ?? '']);
-  const { text } = describeEvent(event.slice(0, -FAILED.length));
+  if (!event.endsWith(FAILED_SUFFIX) || (answer ?? 'failed') !== 'failed')
+    return describeEvent(event, RESULT_TEXTS[answer ?? '']);
+  const { text } = describeEvent(event.slice(0, -FAILED_SUFFIX.length));
   return { text, tone: 'error', detail: 'The orchestrator could not process this event.' };
 }
 
 /** Reads the strings that sagas/decide.ts stores. An unknown string is shown as it is. */
-function describeEvent(event: string, detail?: string): Event {
+function describeEvent(event: string, detail?: string): TimelineEvent {
   if (event === 'start') return { text: 'Started' };
   if (event === 'sweep' || /^tick \d+$/.test(event)) return { text: 'Timer fired' };
   if (event === 'cancel') return { text: 'Cancel requested', tone: 'warning', detail };
   if (event === 'retry') return { text: 'Retry requested', detail };
-  const [, settled, outcome, reason] = /^settle (\S+) (\w+): (.*)$/s.exec(event) ?? [];
-  if (settled !== undefined)
-    return { text: `Step ${settled} settled as ${outcome}`, tone: 'warning', detail: detail ?? reason };
+  const [, settledStep, outcome, reason] = /^settle (\S+) (\w+): (.*)$/s.exec(event) ?? [];
+  if (settledStep !== undefined)
+    return { text: `Step ${settledStep} settled as ${outcome}`, tone: 'warning', detail: detail ?? reason };
   const [step, ...reply] = event.split(' ');
-  const [verb, tone] = REPLIES[reply.join(' ')] ?? [];
+  const [verb, tone] = REPLY_LABELS[reply.join(' ')] ?? [];
   return tone === undefined ? { text: event } : { text: `Step ${step} ${verb}`, tone };
 }
 
 /** A parked step alternates between a timer and a rejection for hours, so a repeat of the last two events is counted. */
-function pastRows(history: readonly HistoryEntry[]): readonly Row[] {
-  const groups: { event: Event; firstMs: number; lastMs: number; count: number }[] = [];
+function historyRows(history: readonly HistoryEntry[]): readonly Row[] {
+  const groups: { event: TimelineEvent; firstMs: number; lastMs: number; count: number }[] = [];
   for (const entry of history) {
     const event = describeEntry(entry);
     const group = groups
@@ -70,17 +70,19 @@ function pastRows(history: readonly HistoryEntry[]): readonly Row[] {
   });
 }
 
-const WAITING: Readonly<Partial<Record<SagaStepView['status'], string>>> = {
+const WAITING_LABELS: Readonly<Partial<Record<SagaStepView['status'], string>>> = {
   doing: 'Waiting for step',
   undoing: 'Undoing step',
   withdrawing: 'Withdrawing step',
 };
 
-function openRows({ name, status, attempt, topic, sentAt }: SagaStepView): readonly Row[] {
-  if (WAITING[status] === undefined) return [];
-  const sent = sentAt === undefined ? '' : `, at ${formatTime(sentAt)}`;
+function openStepRows({ name, status, attempt, topic, sentAt }: SagaStepView): readonly Row[] {
+  if (WAITING_LABELS[status] === undefined) return [];
+  const sentSuffix = sentAt === undefined ? '' : `, at ${formatTime(sentAt)}`;
   const topicId = topic.slice(topic.lastIndexOf('/') + 1);
-  return [['Now', `${WAITING[status]} ${name}`, `Attempt ${attempt} on the topic ${topicId}${sent}.`]];
+  return [
+    ['Now', `${WAITING_LABELS[status]} ${name}`, `Attempt ${attempt} on the topic ${topicId}${sentSuffix}.`],
+  ];
 }
 
 function closingRows({ state, changedAt, reason, problems, steps }: SagaView): readonly Row[] {
@@ -88,7 +90,7 @@ function closingRows({ state, changedAt, reason, problems, steps }: SagaView): r
   if (state === 'compensated') return [[changedAt, { text: 'Compensated', tone: 'warning' }, reason]];
   const upcoming = state === 'running' ? steps.filter(({ status }) => status === 'idle') : [];
   return [
-    ...steps.flatMap(openRows),
+    ...steps.flatMap(openStepRows),
     ...(problems.length > 0
       ? [['Now', { text: 'Parked', tone: 'error' }, problems.join('; ')] as const]
       : []),
@@ -98,16 +100,16 @@ function closingRows({ state, changedAt, reason, problems, steps }: SagaView): r
 
 export function sagaTimeline(instance: SagaView): Table {
   const { history, startedAt } = instance;
-  const isComplete = history[0]?.event.replace(FAILED, '') === 'start';
-  const missing = `Only the last ${history.length} events are stored.`;
+  const isComplete = history[0]?.event.replace(FAILED_SUFFIX, '') === 'start';
+  const truncationNote = `Only the last ${history.length} events are stored.`;
   return {
     kind: 'table',
     layout: 'timeline',
     title: 'Timeline',
     columns: ['Time', 'Event', 'Details'],
     rows: [
-      ...(isComplete ? [] : [[startedAt, 'Started', missing]]),
-      ...pastRows(history),
+      ...(isComplete ? [] : [[startedAt, 'Started', truncationNote]]),
+      ...historyRows(history),
       ...closingRows(instance),
     ],
     empty: '',

@@ -6,7 +6,7 @@ import { timelineOf } from '../../fixtures/desk-timeline.ts';
 import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { memoryGround } from '../../fixtures/saga-ground.ts';
 import { stage } from '../../fixtures/saga-stage.ts';
-import { countAttention } from '../attention.ts';
+import { readMenuCounts } from '../attention.ts';
 import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 
@@ -166,7 +166,7 @@ test('each saga instance is listed under one state and has a timeline', async ()
     await Promise.all(['completed', 'compensated', 'parked', 'running', 'compensating'].map(namesIn)),
     [['order/a'], ['order/b'], ['order/c/1'], ['order/d'], []],
   );
-  assert.equal((await countAttention(desk)).runs, '1');
+  assert.equal((await readMenuCounts(desk)).runs, '1');
   assert.equal((await namesIn('all')).length, 4);
   assert.deepEqual(await timeline('order/b'), [
     'Started',

@@ -1,39 +1,39 @@
 /** The pages of delayed messages that have a `scheduleKey`. The plans that change them are in schedule-plans.ts. */
 import { type EntryState, entryId } from '../../schedules/entry.ts';
 import { viewOf } from '../../schedules/views.ts';
-import { load } from '../../tasks/claim-check.ts';
-import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, consumersWith, consumerChoice } from '../core/consumers.ts';
+import { loadPayload } from '../../tasks/claim-check.ts';
+import { type Action, action, canSeeData } from '../core/action.ts';
+import { CONSUMER_PARAMETER, createConsumerSelector, consumerLinks } from '../core/consumers.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import * as parameter from '../core/parameters.ts';
-import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
+import { link, links, nextPage, pageQualifier, type Values } from '../core/view.ts';
 import { scheduleStatus } from '../diagnosis/lookup.ts';
 
-export const SCHEDULING = consumersWith(
+export const schedulingConsumers = createConsumerSelector(
   ({ delays }) => delays !== undefined && delays.ledger !== 'off',
   'function or subscriber that keeps schedules. Add a delay function, or set "later" on a subscriber',
 );
 
-export const FILTER = {
-  consumer: CONSUMER,
+export const SCHEDULE_FILTER = {
+  consumer: CONSUMER_PARAMETER,
   prefix: parameter.text('only keys with this prefix'),
   from: parameter.time('only messages due at or after this time'),
   before: parameter.time('only messages due before this time'),
 } as const;
 
-export async function pageOf(
+export async function readSchedulePage(
   desk: Desk,
-  described: DescribedFunction,
-  { prefix = '', from, before }: parameter.InputOf<typeof FILTER>,
+  consumerConfig: DescribedFunction,
+  { prefix = '', from, before }: parameter.InputOf<typeof SCHEDULE_FILTER>,
   page: Readonly<{ limit: number; after?: string }>,
 ) {
-  const { consumer, source } = described;
+  const { consumer, source } = consumerConfig;
   // Given a time and no prefix, the ledger sorts by due time.
   const beforeMs = before === undefined ? Number.MAX_SAFE_INTEGER : Date.parse(before);
   const { items, next } = await desk
-    .storesOf(described)
+    .storesOf(consumerConfig)
     .ledger.list({ consumer, source, prefix, beforeMs, ...page });
   return {
     items: items.filter(({ dueTimeMs = 0 }) => from === undefined || dueTimeMs >= Date.parse(from)),
@@ -41,10 +41,10 @@ export async function pageOf(
   };
 }
 
-export function entryAt(desk: Desk, input: Readonly<{ consumer: string | undefined }>, key: string) {
-  const described = SCHEDULING.named(desk, input);
-  const { consumer, source } = described;
-  const { ledger, payloads } = desk.storesOf(described);
+export function locateSchedule(desk: Desk, input: Readonly<{ consumer: string | undefined }>, key: string) {
+  const consumerConfig = schedulingConsumers.named(desk, input);
+  const { consumer, source } = consumerConfig;
+  const { ledger, payloads } = desk.storesOf(consumerConfig);
   return { ledger, payloads, consumer, id: entryId({ consumer, source, key }) };
 }
 
@@ -58,10 +58,10 @@ const STATE_NAMES: Readonly<Record<EntryState, string>> = {
   cancelled: 'cancelled',
 };
 
-const changesOf = (what: string, input: Values) => [
-  link(`Move ${what}`, 'schedules move', input),
-  link(`Deliver ${what} now`, 'schedules deliver', input),
-  link(`Cancel ${what}`, 'schedules cancel', input),
+const scheduleActionLinks = (label: string, input: Values) => [
+  link(`Move ${label}`, 'schedules move', input),
+  link(`Deliver ${label} now`, 'schedules deliver', input),
+  link(`Cancel ${label}`, 'schedules cancel', input),
 ];
 
 const list = action({
@@ -70,11 +70,14 @@ const list = action({
   summary: 'Lists pending delayed messages that have a scheduleKey. You can move, deliver or cancel them.',
   role: 'viewer',
   isInMenu: true,
-  parameters: { ...FILTER, ...parameter.PAGE },
+  parameters: { ...SCHEDULE_FILTER, ...parameter.PAGINATION },
   async run(desk, input) {
     const { pageSize: limit, pageToken: after } = input;
-    const { described, whose } = SCHEDULING.listed(desk, input);
-    const { items, next } = await pageOf(desk, described, input, { limit, ...(after && { after }) });
+    const { described, whose } = schedulingConsumers.listed(desk, input);
+    const { items, next } = await readSchedulePage(desk, described, input, {
+      limit,
+      ...(after && { after }),
+    });
     const schedules = items.map((entry) => ({
       ...viewOf(entry),
       isLate: (entry.dueTimeMs ?? 0) < desk.clock.now(),
@@ -86,8 +89,8 @@ const list = action({
     { prefix, from, before, pageSize, pageToken },
   ) => [
     (prefix ?? from ?? before) !== undefined &&
-      links(...changesOf('all', { consumer, prefix, from, before })),
-    consumerChoice('schedules list', consumer, otherConsumers),
+      links(...scheduleActionLinks('all', { consumer, prefix, from, before })),
+    consumerLinks('schedules list', consumer, otherConsumers),
     {
       kind: 'table',
       title: `Pending schedules of ${consumer}`,
@@ -97,11 +100,11 @@ const list = action({
         deliverAt,
         isLate ? { text: `${STATE_NAMES[state]}, overdue`, tone: 'warning' } : STATE_NAMES[state],
       ]),
-      empty: `No pending schedule${onThisPage(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'}. Delayed messages without a scheduleKey are not listed here.`,
+      empty: `No pending schedule${pageQualifier(pageToken, nextPageToken)}${(prefix ?? from ?? before) === undefined ? '' : ' matches the filter'}. Delayed messages without a scheduleKey are not listed here.`,
       select: {
         parameter: 'keys',
         values: schedules.map(({ key }) => key),
-        calls: changesOf('the selected', { consumer }),
+        calls: scheduleActionLinks('the selected', { consumer }),
       },
     },
     nextPage('schedules list', { consumer, prefix, from, before, pageSize }, nextPageToken),
@@ -116,21 +119,21 @@ const show = action({
   operand: 'key',
   parameters: {
     key: parameter.required(parameter.text('the scheduleKey of the message')),
-    consumer: CONSUMER,
+    consumer: CONSUMER_PARAMETER,
   },
   async run(desk, input, actor) {
-    const { ledger, payloads, consumer, id } = entryAt(desk, input, input.key);
+    const { ledger, payloads, consumer, id } = locateSchedule(desk, input, input.key);
     const { entry } = await ledger.read(id);
     if (entry === undefined) throw notFound(`schedule ${input.key} of ${consumer}`);
     const { delayed } = entry;
     const content =
-      delayed && seesData(actor) ? contentOf((await load(delayed, payloads)).message) : undefined;
+      delayed && canSeeData(actor) ? contentOf((await loadPayload(delayed, payloads)).message) : undefined;
     const { text } = scheduleStatus(entry, desk.clock.now());
     return { ...viewOf(entry), consumer, topic: delayed?.topic, text, content };
   },
   view: ({ key, consumer, state, deliverAt, topic, text, content }) => [
     { kind: 'text', text },
-    topic !== undefined && links(...changesOf('it', { consumer, keys: key })),
+    topic !== undefined && links(...scheduleActionLinks('it', { consumer, keys: key })),
     {
       kind: 'facts',
       title: `Schedule ${key} of ${consumer}`,
@@ -144,4 +147,4 @@ const show = action({
   ],
 });
 
-export const SCHEDULE_LISTS: readonly Action[] = [list, show];
+export const SCHEDULE_PAGES: readonly Action[] = [list, show];

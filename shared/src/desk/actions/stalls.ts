@@ -6,7 +6,7 @@ import type { ListedStream } from '../../order/stream-store.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import type { Desk } from '../core/desk.ts';
-import { limitsOf, presentValue } from '../core/traffic.ts';
+import { thresholdsOf, readCurrentValue } from '../core/traffic.ts';
 import { type Link, link } from '../core/view.ts';
 import { DUE_AT_ANY_TIME } from '../diagnosis/scans.ts';
 import { lastErrorText, timesText } from '../diagnosis/stream-text.ts';
@@ -16,12 +16,12 @@ import { possibleOrchestrators } from './sagas.ts';
 /** A failed read is ignored here, because the overview's counts read the same stores and report it. */
 export async function findStalls(desk: Desk): Promise<readonly Link[]> {
   const reads = [
-    ...desk.description.functions.flatMap((described) => [
-      findStalledStreams(desk, described),
-      findFailingMessages(desk, described),
-      findUnreadReturns(desk, described),
+    ...desk.description.functions.flatMap((consumerConfig) => [
+      findStalledStreams(desk, consumerConfig),
+      findFailingMessages(desk, consumerConfig),
+      findStalledReturnSubscription(desk, consumerConfig),
     ]),
-    ...possibleOrchestrators(desk).map((described) => findLateSagas(desk, described)),
+    ...possibleOrchestrators(desk).map((consumerConfig) => findLateSagas(desk, consumerConfig)),
     findStalledJobs(desk),
   ];
   return (await Promise.all(reads.map((read) => read.catch(() => [])))).flat();
@@ -30,19 +30,19 @@ export async function findStalls(desk: Desk): Promise<readonly Link[]> {
 /** Each stream costs one read. Running streams are listed too, because they are due when their lease ends. */
 const MAX_STREAMS = 200;
 
-async function findStalledStreams(desk: Desk, described: DescribedFunction): Promise<readonly Link[]> {
-  if (described.streams === undefined) return [];
-  const { consumer } = described;
-  const listed: ListedStream[] = [];
+async function findStalledStreams(desk: Desk, consumerConfig: DescribedFunction): Promise<readonly Link[]> {
+  if (consumerConfig.streams === undefined) return [];
+  const { consumer } = consumerConfig;
+  const listedStreams: ListedStream[] = [];
   let after: string | undefined;
   do {
     const query = { ...DUE_AT_ANY_TIME, limit: MAX_STREAMS, ...(after && { after }) };
-    const page = await desk.storesOf(described).streams.list(consumer, query);
-    listed.push(...page.streams);
+    const page = await desk.storesOf(consumerConfig).streams.list(consumer, query);
+    listedStreams.push(...page.streams);
     after = page.next;
-  } while (after !== undefined && listed.length < MAX_STREAMS);
-  const [first, ...others] = listed.flatMap((stream) => {
-    const reason = stallOf(stream);
+  } while (after !== undefined && listedStreams.length < MAX_STREAMS);
+  const [first, ...others] = listedStreams.flatMap((stream) => {
+    const reason = describeStall(stream);
     return reason === undefined ? [] : [{ key: stream.ref.key, reason }];
   });
   if (first === undefined) return [];
@@ -53,7 +53,7 @@ async function findStalledStreams(desk: Desk, described: DescribedFunction): Pro
   ];
 }
 
-function stallOf(stream: ListedStream): string | undefined {
+function describeStall(stream: ListedStream): string | undefined {
   if (!('state' in stream)) return 'Its document cannot be read.';
   const { state, nowMs } = stream;
   if (state.blocked !== null) return undefined;
@@ -81,21 +81,24 @@ async function findFailingMessages(
   });
 }
 
-async function findUnreadReturns(desk: Desk, described: DescribedFunction): Promise<readonly Link[]> {
-  const { consumer, kind, returnSubscription: source } = described;
+async function findStalledReturnSubscription(
+  desk: Desk,
+  consumerConfig: DescribedFunction,
+): Promise<readonly Link[]> {
+  const { consumer, kind, returnSubscription: source } = consumerConfig;
   if (source === undefined) return [];
   const [backlog, oldestSeconds = 0] = await Promise.all([
-    presentValue(desk, { ...described, source }, 'backlog'),
-    presentValue(desk, { ...described, source }, 'oldest'),
+    readCurrentValue(desk, { ...consumerConfig, source }, 'backlog'),
+    readCurrentValue(desk, { ...consumerConfig, source }, 'oldest'),
   ]);
   const count = countText(backlog, 'retried or delayed message is', 'retried or delayed messages are');
-  if (count === undefined || oldestSeconds <= limitsOf(desk).oldest) return [];
-  const reader =
+  if (count === undefined || oldestSeconds <= thresholdsOf(desk).oldest) return [];
+  const remedy =
     kind === 'subscriber'
       ? `The program that runs ${consumer} must read it. guarantees() does that, but a program with guarded() must call receive() for it too.`
       : `The function ${consumer} must receive it by push.`;
   return [
-    link(`${consumer}: ${count} waiting in the subscription ${idOf(source)}. ${reader}`, 'doctor', {
+    link(`${consumer}: ${count} waiting in the subscription ${idOf(source)}. ${remedy}`, 'doctor', {
       consumer,
     }),
   ];
@@ -103,18 +106,18 @@ async function findUnreadReturns(desk: Desk, described: DescribedFunction): Prom
 
 async function findLateSagas(
   desk: Desk,
-  described: ReturnType<typeof possibleOrchestrators>[number],
+  consumerConfig: ReturnType<typeof possibleOrchestrators>[number],
 ): Promise<readonly Link[]> {
-  const { consumer } = described;
-  const store = 'kind' in described ? desk.storesOf(described).sagas : desk.sagasOf(described);
+  const { consumer } = consumerConfig;
+  const store = 'kind' in consumerConfig ? desk.storesOf(consumerConfig).sagas : desk.sagasOf(consumerConfig);
   const pages = await Promise.all(
     Array.from({ length: store.shards ?? 0 }, async (_, shard) =>
       store.due?.(consumer, shard, STALLED_AFTER_MS, 1),
     ),
   );
-  const [late] = pages.flatMap((page) => page?.items ?? []);
-  if (late === undefined) return [];
-  const text = `${consumer}: the timer of saga ${late.ref.saga}/${late.ref.id} is over ten minutes late. Check that the orchestrator is running.`;
+  const [lateSaga] = pages.flatMap((page) => page?.items ?? []);
+  if (lateSaga === undefined) return [];
+  const text = `${consumer}: the timer of saga ${lateSaga.ref.saga}/${lateSaga.ref.id} is over ten minutes late. Check that the orchestrator is running.`;
   return [link(text, 'sagas list', { consumer })];
 }
 

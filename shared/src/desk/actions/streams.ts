@@ -3,8 +3,8 @@ import { deadLettering } from '../../dead-letter/dead-lettering.ts';
 import type { StreamOperations, StreamView } from '../../order/admin.ts';
 import { loadHeld } from '../../order/failure.ts';
 import { orderedDelivery } from '../../order/in-order.ts';
-import { type Action, action, seesData } from '../core/action.ts';
-import { CONSUMER, consumersWith, consumerChoice } from '../core/consumers.ts';
+import { type Action, action, canSeeData } from '../core/action.ts';
+import { CONSUMER_PARAMETER, createConsumerSelector, consumerLinks } from '../core/consumers.ts';
 import { idOf } from '../core/deployment.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, notFound, streamRefOf } from '../core/desk.ts';
@@ -13,18 +13,18 @@ import * as parameter from '../core/parameters.ts';
 import { type Cell, link, links, nextPage, type Values } from '../core/view.ts';
 import { describeStream, messagesText } from '../diagnosis/stream-text.ts';
 
-export const ORDERED = consumersWith(
+export const orderedConsumers = createConsumerSelector(
   ({ streams }) => streams !== undefined,
   'function or subscriber that uses ordering. Add a fifo function, or set "inOrder" on a subscriber',
 );
 
-export function operationsOf(desk: Desk, described: DescribedFunction): StreamOperations {
-  const { streams, payloads } = desk.storesOf(described);
+export function streamOperationsOf(desk: Desk, consumerConfig: DescribedFunction): StreamOperations {
+  const { streams, payloads } = desk.storesOf(consumerConfig);
   return orderedDelivery(streams, {
     clock: desk.clock,
     payloads,
-    streamScope: described.streams?.scope ?? 'source',
-    deadLetters: deadLettering(desk.publisher, described.deadLetterTopic),
+    streamScope: consumerConfig.streams?.scope ?? 'source',
+    deadLetters: deadLettering(desk.publisher, consumerConfig.deadLetterTopic),
   });
 }
 
@@ -34,30 +34,30 @@ function stateCell({ status: text, uncountedFailures }: StreamView): Cell {
   return text === 'idle' ? { text, tone: 'good' } : text;
 }
 
-const bulkChanges = (state: string, what: string, input: Values) => [
-  ...(state === 'waiting' ? [] : [link(`Resume ${what}`, 'streams resume', input)]),
-  ...(state === 'blocked' ? [] : [link(`Repair ${what} from the outbox`, 'streams repair', input)]),
-  link(`Skip ahead in ${what}`, 'streams skip', input),
+const bulkActionLinks = (state: string, label: string, input: Values) => [
+  ...(state === 'waiting' ? [] : [link(`Resume ${label}`, 'streams resume', input)]),
+  ...(state === 'blocked' ? [] : [link(`Repair ${label} from the outbox`, 'streams repair', input)]),
+  link(`Skip ahead in ${label}`, 'streams skip', input),
 ];
 
 export const SWEEP_NOTE = 'The stream continues at its next sweep, within a minute by default.';
 
-const FILTERS = {
+const FILTER_LABELS = {
   any: 'All streams',
   waiting: 'Waiting for a message',
   blocked: 'Blocked by a failure',
 } as const;
 
 /** The list shows one consumer at a time, and must not look healthy while another consumer's stream is stopped. */
-async function findStopped(desk: Desk, listed: DescribedFunction) {
-  const others = ORDERED.all(desk).filter((other) => other !== listed);
-  const found = others.flatMap((other) =>
+async function findOtherStoppedStreams(desk: Desk, currentConsumer: DescribedFunction) {
+  const otherConfigs = orderedConsumers.all(desk).filter((other) => other !== currentConsumer);
+  const lookups = otherConfigs.flatMap((other) =>
     (['blocked', 'waiting'] as const).map(async (state) => {
       const { streams } = await desk.storesOf(other).streams.list(other.consumer, { state, limit: 1 });
       return streams.length === 0 ? [] : [{ consumer: other.consumer, state }];
     }),
   );
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(lookups)).flat();
 }
 
 const list = action({
@@ -67,17 +67,17 @@ const list = action({
   role: 'viewer',
   isInMenu: true,
   parameters: {
-    consumer: CONSUMER,
+    consumer: CONSUMER_PARAMETER,
     state: parameter.withDefault(
       parameter.choice('only streams in this state', ['any', 'blocked', 'waiting', 'due']),
       'any',
     ),
-    ...parameter.PAGE,
+    ...parameter.PAGINATION,
   },
   async run(desk, input) {
     const { state, pageSize, pageToken } = input;
-    const { described, whose } = ORDERED.listed(desk, input);
-    const page = await operationsOf(desk, described).list(whose.consumer, {
+    const { described, whose } = orderedConsumers.listed(desk, input);
+    const page = await streamOperationsOf(desk, described).list(whose.consumer, {
       state,
       pageSize,
       ...(pageToken && { pageToken }),
@@ -86,9 +86,9 @@ const list = action({
     return {
       ...whose,
       ...page,
-      stoppedElsewhere: await findStopped(desk, described),
-      streams: page.streams.filter((one) => one.source === source),
-      ofOtherSources: page.streams.filter((one) => one.source !== source),
+      stoppedElsewhere: await findOtherStoppedStreams(desk, described),
+      streams: page.streams.filter((streamView) => streamView.source === source),
+      ofOtherSources: page.streams.filter((streamView) => streamView.source !== source),
       unreadable: page.unreadable.map(({ key }) => key),
     };
   },
@@ -96,14 +96,14 @@ const list = action({
     { consumer, otherConsumers, stoppedElsewhere, streams, ofOtherSources, unreadable, nextPageToken },
     { state, pageSize },
   ) => [
-    consumerChoice('streams list', consumer, otherConsumers, { state }),
+    consumerLinks('streams list', consumer, otherConsumers, { state }),
     {
       kind: 'links',
       label: 'State',
-      links: Object.entries(FILTERS).map(([filter, text]) =>
+      links: Object.entries(FILTER_LABELS).map(([filter, text]) =>
         link(text, 'streams list', { consumer, state: filter }),
       ),
-      ...(state !== 'due' && { current: FILTERS[state] }),
+      ...(state !== 'due' && { current: FILTER_LABELS[state] }),
     },
     stoppedElsewhere.length > 0 && {
       kind: 'links',
@@ -116,13 +116,13 @@ const list = action({
       kind: 'table',
       title: `Streams of ${consumer}${state === 'any' ? '' : ` that are ${state}`}`,
       columns: ['Key', 'State', 'Details', 'Last number done', 'Messages held', 'Since'],
-      rows: streams.map((one) => [
-        link(one.key, 'streams show', { consumer, key: one.key }),
-        stateCell(one),
-        describeStream(one),
-        one.last,
-        one.held,
-        one.poison?.at ?? one.waitingSince,
+      rows: streams.map((streamView) => [
+        link(streamView.key, 'streams show', { consumer, key: streamView.key }),
+        stateCell(streamView),
+        describeStream(streamView),
+        streamView.last,
+        streamView.held,
+        streamView.poison?.at ?? streamView.waitingSince,
       ]),
       empty:
         state === 'any'
@@ -131,17 +131,22 @@ const list = action({
       select: {
         parameter: 'keys',
         values: streams.map(({ key }) => key),
-        calls: bulkChanges(state, 'the selected', { consumer }),
+        calls: bulkActionLinks(state, 'the selected', { consumer }),
       },
     },
     streams.length > 0 &&
       (state === 'blocked' || state === 'waiting') &&
-      links(...bulkChanges(state, 'all', { consumer, state })),
+      links(...bulkActionLinks(state, 'all', { consumer, state })),
     ofOtherSources.length > 0 && {
       kind: 'table',
       title: 'Streams of other subscriptions (use the "streams" command with --source)',
       columns: ['Key', 'Source', 'State', 'Held'],
-      rows: ofOtherSources.map((one) => [one.key, one.source, stateCell(one), one.held]),
+      rows: ofOtherSources.map((streamView) => [
+        streamView.key,
+        streamView.source,
+        stateCell(streamView),
+        streamView.held,
+      ]),
       empty: '',
     },
     unreadable.length > 0 && {
@@ -163,26 +168,28 @@ const show = action({
   operand: 'key',
   parameters: {
     key: parameter.required(parameter.text('the sequenceKey of the stream')),
-    consumer: CONSUMER,
+    consumer: CONSUMER_PARAMETER,
   },
   async run(desk, input, actor) {
-    const described = ORDERED.named(desk, input);
-    const { streams, payloads } = desk.storesOf(described);
-    const ref = streamRefOf(described, input.key);
-    const stream = await operationsOf(desk, described).inspect(ref);
-    if (stream === undefined) throw notFound(`stream ${input.key} of ${described.consumer}`);
+    const consumerConfig = orderedConsumers.named(desk, input);
+    const { streams, payloads } = desk.storesOf(consumerConfig);
+    const ref = streamRefOf(consumerConfig, input.key);
+    const stream = await streamOperationsOf(desk, consumerConfig).inspect(ref);
+    if (stream === undefined) throw notFound(`stream ${input.key} of ${consumerConfig.consumer}`);
     const held = await streams.held(ref, stream.next, MAX_HELD);
-    const poison = seesData(actor) ? held.find(({ number }) => number === stream.poison?.number) : undefined;
+    const poison = canSeeData(actor)
+      ? held.find(({ number }) => number === stream.poison?.number)
+      : undefined;
     return {
       ...stream,
-      consumer: described.consumer,
+      consumer: consumerConfig.consumer,
       heldNumbers: held.map(({ number }) => number),
       content: poison && contentOf(await loadHeld(payloads, ref, poison)),
     };
   },
   view(stream) {
     const { consumer, key, gap, poison, held, heldNumbers, skipped } = stream;
-    const more = held > heldNumbers.length ? `, and ${held - heldNumbers.length} more` : '';
+    const moreSuffix = held > heldNumbers.length ? `, and ${held - heldNumbers.length} more` : '';
     const state = stateCell(stream);
     const text = describeStream(stream, heldNumbers);
     const selection = { consumer, keys: key };
@@ -214,7 +221,10 @@ const show = action({
           ['Since', poison?.at ?? stream.waitingSince],
           ['Done up to', stream.last === 0 ? 'none yet' : `message ${stream.last}`],
           ['Missing', gap && messagesText(gap)],
-          ['Held', held === 0 ? 'none' : `message${held === 1 ? '' : 's'} ${heldNumbers.join(', ')}${more}`],
+          [
+            'Held',
+            held === 0 ? 'none' : `message${held === 1 ? '' : 's'} ${heldNumbers.join(', ')}${moreSuffix}`,
+          ],
           ['Skipped', skipped.map(messagesText).join(', ') || undefined],
           ['Failed attempts', stream.attempts || undefined],
           ['Next attempt', stream.nextTryAt],
@@ -228,4 +238,4 @@ const show = action({
   },
 });
 
-export const STREAM_LISTS: readonly Action[] = [list, show];
+export const STREAM_PAGES: readonly Action[] = [list, show];

@@ -21,10 +21,10 @@ export type Actor = Readonly<{
   hidesData?: boolean;
 }>;
 
-export const hasRole = ({ role }: Actor, needed: Role): boolean =>
-  ROLES.indexOf(role) >= ROLES.indexOf(needed);
+export const hasRole = ({ role }: Actor, requiredRole: Role): boolean =>
+  ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
 
-export const seesData = (actor: Actor): boolean => hasRole(actor, 'reader') && actor.hidesData !== true;
+export const canSeeData = (actor: Actor): boolean => hasRole(actor, 'reader') && actor.hidesData !== true;
 
 /** A result that is a file. It becomes an HTTP attachment, or standard output on the command line. */
 export type Download = Readonly<{ name: string; bytes: Uint8Array }>;
@@ -70,9 +70,9 @@ export type Action<Declared extends Parameters = Parameters, Result extends obje
  * A problem that the overview shows as `link` while `holds` resolves to true. If `holds` resolves to a sentence, that
  * sentence replaces the link's text. `subject` names the store for the case that it cannot be read.
  */
-export type Watch = Readonly<{ subject: string; link: Link; holds(): Promise<boolean | string> }>;
+export type OverviewCheck = Readonly<{ subject: string; link: Link; holds(): Promise<boolean | string> }>;
 
 /** Infers the types of input and result within the declaration, and hides them from the list of all actions. */
 export const action = <Declared extends Parameters, Result extends object>(
-  declared: Action<Declared, Result>,
-): Action => declared;
+  definition: Action<Declared, Result>,
+): Action => definition;

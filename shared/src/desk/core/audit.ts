@@ -5,13 +5,13 @@
  * record whose outcome is still `started` belongs to a process that died or lost its store. Records never expire.
  */
 import { randomUUID } from 'node:crypto';
-import { cutText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/cut-text.ts';
 import { codeOf, storeUnavailable, textOf } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
-import { action, type Actor, seesData } from './action.ts';
+import { action, type Actor, canSeeData } from './action.ts';
 import type { Desk } from './desk.ts';
 import * as parameter from './parameters.ts';
-import { keyAt, rangeOf, type Write } from './records.ts';
+import { timeSortKey, rangeOf, type Write } from './records.ts';
 import { link, links, nextPage } from './view.ts';
 
 export type AuditRecord = Readonly<{
@@ -28,47 +28,54 @@ export type AuditRecord = Readonly<{
 }>;
 
 /** Keeps a record far below the document size limit, even if JSON escapes every character. */
-const TEXT_BYTES = 32_768;
+const MAX_TEXT_BYTES = 32_768;
 
-export const auditWrite = (record: AuditRecord, over: string): Write => {
-  const place = (name: string): string => keyAt(`${hashOf(name)}/`, record.atMs, record.id);
+export const auditWrite = (record: AuditRecord, expectedVersion: string): Write => {
+  const sortKeyFor = (name: string): string => timeSortKey(`${hashOf(name)}/`, record.atMs, record.id);
   const keys = {
-    byTime: keyAt('', record.atMs, record.id),
-    byGroup: place(record.actor),
-    byKey: record.target === undefined ? undefined : place(record.target),
+    byTime: timeSortKey('', record.atMs, record.id),
+    byGroup: sortKeyFor(record.actor),
+    byKey: record.target === undefined ? undefined : sortKeyFor(record.target),
   };
-  return { collection: 'audit', id: record.id, over, value: record, keys };
+  return { collection: 'audit', id: record.id, over: expectedVersion, value: record, keys };
 };
 
-type Asked = Readonly<{ actor: Actor; action: string; target: string | undefined; input: object }>;
+type AuditedRequest = Readonly<{ actor: Actor; action: string; target: string | undefined; input: object }>;
 
 /** Runs `change` and records it. If the record cannot be written, rejects without running `change`. */
-export async function audited<Result>(
+export async function runAudited<Result>(
   { records, clock, log }: Desk,
-  { actor, input, ...asked }: Asked,
+  { actor, input, ...request }: AuditedRequest,
   change: () => Promise<Result>,
   outcomeOf: (result: Result) => string,
 ): Promise<Result> {
-  const who = { actor: actor.name, how: actor.how };
+  const actorFields = { actor: actor.name, how: actor.how };
   const id = randomUUID();
-  const record = { id, atMs: clock.now(), ...who, ...asked, input: inputText(input), outcome: 'started' };
+  const record = {
+    id,
+    atMs: clock.now(),
+    ...actorFields,
+    ...request,
+    input: inputText(input),
+    outcome: 'started',
+  };
   // The line has no input and no target, because keys and attributes may be personal data.
-  const fields = { event: 'desk_action', action: asked.action, ...who, record: id };
+  const fields = { event: 'desk_action', action: request.action, ...actorFields, record: id };
   log.info('An operator requested a change.', fields);
   if (!(await records.commit([auditWrite(record, 'absent')])))
     throw storeUnavailable('Could not write the audit record, so nothing was changed. Try again.');
-  const conclude = (outcome: string) =>
+  const recordOutcome = (outcome: string) =>
     records
-      .commit([auditWrite({ ...record, outcome: cutText(outcome, TEXT_BYTES) }, 'present')])
+      .commit([auditWrite({ ...record, outcome: truncateText(outcome, MAX_TEXT_BYTES) }, 'present')])
       .catch((error: unknown) =>
         log.warn('Could not add the outcome to the audit record.', { ...fields, error: textOf(error) }),
       );
   try {
     const result = await change();
-    await conclude(outcomeOf(result));
+    await recordOutcome(outcomeOf(result));
     return result;
   } catch (error) {
-    await conclude(`${codeOf(error)}: ${textOf(error)}`);
+    await recordOutcome(`${codeOf(error)}: ${textOf(error)}`);
     throw error;
   }
 }
@@ -77,17 +84,17 @@ export function inputText(input: object): string {
   const entries = Object.entries(input)
     .filter(([, value]) => value !== false && !(Array.isArray(value) && value.length === 0))
     .map(([name, value]) => [name, value instanceof Uint8Array ? `hash ${hashOf(value)}` : value]);
-  return cutText(JSON.stringify(Object.fromEntries(entries)), TEXT_BYTES);
+  return truncateText(JSON.stringify(Object.fromEntries(entries)), MAX_TEXT_BYTES);
 }
 
 const COLUMNS = ['Time', 'Actor', 'Known by', 'Action', 'Input', 'Outcome'];
-const rowOf = (one: AuditRecord) => [
-  new Date(one.atMs),
-  one.actor,
-  one.how,
-  one.action,
-  one.input,
-  one.outcome,
+const rowOf = (auditRecord: AuditRecord) => [
+  new Date(auditRecord.atMs),
+  auditRecord.actor,
+  auditRecord.how,
+  auditRecord.action,
+  auditRecord.input,
+  auditRecord.outcome,
 ];
 
 /** A spreadsheet would run a cell that begins like a formula: https://owasp.org/www-community/attacks/CSV_Injection */
@@ -108,7 +115,7 @@ export const audit = action({
     from: parameter.time('only changes at or after this time'),
     to: parameter.time('only changes before this time'),
     csv: parameter.flag('download as a CSV file'),
-    ...parameter.PAGE,
+    ...parameter.PAGINATION,
   },
   async run({ records }, input, reader) {
     const { actor, target, pageSize: limit, pageToken: after } = input;
@@ -118,11 +125,11 @@ export const audit = action({
         ? rangeOf('byTime', '', input)
         : rangeOf(target === undefined ? 'byGroup' : 'byKey', `${hashOf(name)}/`, input);
     const page = await records.list<AuditRecord>('audit', { ...range, limit, after, isDescending: true });
-    const found = page.items
+    const visibleRecords = page.items
       .filter(({ value }) => actor === undefined || value.actor === actor)
       // The input of an edit holds attributes.
-      .map(({ value }) => (seesData(reader) ? value : { ...value, input: 'hidden' }));
-    return { records: found, nextPageToken: page.next, ...(input.csv && { isCsv: true }) };
+      .map(({ value }) => (canSeeData(reader) ? value : { ...value, input: 'hidden' }));
+    return { records: visibleRecords, nextPageToken: page.next, ...(input.csv && { isCsv: true }) };
   },
   view: ({ records, nextPageToken }, input) => [
     {

@@ -112,15 +112,15 @@ export type Cloud = Readonly<{
 export const millisecondsOf = (duration: string): number => Math.round(Number.parseFloat(duration) * 1_000);
 
 /** Caches each read, so that the checks of one report share their calls and see the same data. */
-export function askingOnce(cloud: Cloud): Cloud {
-  const answers = new Map<string, Promise<unknown>>();
-  const once = <Answer>(key: string, ask: () => Promise<Answer>): Promise<Answer> => {
-    if (!answers.has(key)) answers.set(key, ask());
-    return answers.get(key) as Promise<Answer>;
+export function withCachedReads(cloud: Cloud): Cloud {
+  const cache = new Map<string, Promise<unknown>>();
+  const cached = <Answer>(key: string, fetchValue: () => Promise<Answer>): Promise<Answer> => {
+    if (!cache.has(key)) cache.set(key, fetchValue());
+    return cache.get(key) as Promise<Answer>;
   };
   return {
-    read: (kind, name) => once(`${kind} ${name}`, () => cloud.read(kind, name)),
+    read: (kind, name) => cached(`${kind} ${name}`, () => cloud.read(kind, name)),
     series: (series, name, period) =>
-      once(`${series} ${name} ${period.toMs - period.fromMs}`, () => cloud.series(series, name, period)),
+      cached(`${series} ${name} ${period.toMs - period.fromMs}`, () => cloud.series(series, name, period)),
   };
 }

@@ -1,44 +1,49 @@
 /** Selects the consumer for a list or a plan from the consumers that keep streams or schedules. */
 import type { DescribedFunction } from './description.ts';
-import { type Desk, functionOf, notFound } from './desk.ts';
+import { type Desk, selectConsumer, notFound } from './desk.ts';
 import * as parameter from './parameters.ts';
 import { type Block, link, type Values } from './view.ts';
 
-export const CONSUMER = parameter.text(
+export const CONSUMER_PARAMETER = parameter.text(
   'the name of the function or subscriber; optional if there is only one',
 );
 
-type Named = Readonly<{ consumer: string | undefined }>;
+type ConsumerInput = Readonly<{ consumer: string | undefined }>;
 
-/** `missing` completes the sentence "There is no …" for a deployment without such a consumer. */
-export function consumersWith(has: (described: DescribedFunction) => boolean, missing: string) {
-  const among = ({ description }: Desk) => description.functions.filter(has);
+/** `missingText` completes the sentence "There is no …" for a deployment without such a consumer. */
+export function createConsumerSelector(
+  predicate: (consumerConfig: DescribedFunction) => boolean,
+  missingText: string,
+) {
+  const matchingConsumers = ({ description }: Desk) => description.functions.filter(predicate);
   const select = (desk: Desk, consumer: string | undefined): DescribedFunction => {
-    if (among(desk).length === 0) throw notFound(missing);
-    return functionOf(among(desk), consumer);
+    if (matchingConsumers(desk).length === 0) throw notFound(missingText);
+    return selectConsumer(matchingConsumers(desk), consumer);
   };
   return {
     /** For a change or a single key, which must not go to a function by default. */
-    named: (desk: Desk, { consumer }: Named) => select(desk, consumer),
-    all: among,
+    named: (desk: Desk, { consumer }: ConsumerInput) => select(desk, consumer),
+    all: matchingConsumers,
     /** For a list, which begins with the first function and offers the others. */
-    listed(desk: Desk, { consumer }: Named) {
-      const described = select(desk, consumer ?? among(desk)[0]?.consumer);
-      const otherConsumers = among(desk).flatMap((one) => (one === described ? [] : one.consumer));
-      return { described, whose: { consumer: described.consumer, otherConsumers } };
+    listed(desk: Desk, { consumer }: ConsumerInput) {
+      const consumerConfig = select(desk, consumer ?? matchingConsumers(desk)[0]?.consumer);
+      const otherConsumers = matchingConsumers(desk).flatMap((other) =>
+        other === consumerConfig ? [] : other.consumer,
+      );
+      return { described: consumerConfig, whose: { consumer: consumerConfig.consumer, otherConsumers } };
     },
   };
 }
 
 /** One link per consumer, with the current one marked. Undefined if there is nothing to choose. */
-export function consumerChoice(
+export function consumerLinks(
   action: string,
   current: string | undefined,
-  others: readonly string[],
+  otherNames: readonly string[],
   filter: Values = {},
 ): Block | undefined {
-  if (current === undefined || others.length === 0) return undefined;
-  const links = [current, ...others]
+  if (current === undefined || otherNames.length === 0) return undefined;
+  const links = [current, ...otherNames]
     .toSorted()
     .map((consumer) => link(consumer, action, { ...filter, consumer }));
   return { kind: 'links', label: 'Consumer', links, current };

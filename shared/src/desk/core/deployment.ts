@@ -5,7 +5,7 @@
 import type { Clock } from '../../core/clock.ts';
 import type { Duration } from '../../core/duration.ts';
 import { duration, optional } from '../../environment/index.ts';
-import { codeOf, PermanentError, refused, storeUnavailable } from '../../core/errors.ts';
+import { codeOf, PermanentError, optionError, storeUnavailable } from '../../core/errors.ts';
 import { isMongoError } from '../../core/faults.ts';
 import { oneOf } from '../../core/options.ts';
 import type { CounterStart } from '../../order/options.ts';
@@ -20,7 +20,7 @@ export type Deployment = Readonly<{
   description: Description;
   clock: Clock;
   cloud: Cloud;
-  storesOf(described: DescribedFunction): ReadStores;
+  storesOf(consumerConfig: DescribedFunction): ReadStores;
 }>;
 
 /** The stores of one consumer. Every call has a timeout, and rejects if its store does not respond. */
@@ -41,10 +41,10 @@ export type ReadStores = Readonly<{
  * Reads the claim under a key from `identify`. Returns undefined if there is none, and rejects if its format is
  * unknown.
  */
-type ReadClaim = (key: string) => Promise<SeenClaim | undefined>;
+type ReadClaim = (key: string) => Promise<ObservedClaim | undefined>;
 
 /** A field is absent if the store does not keep it. */
-export type SeenClaim = Readonly<{
+export type ObservedClaim = Readonly<{
   state: 'claimed' | 'done';
   /** The time until the lease or record expires, by the store's clock. Zero or negative once it has expired. */
   leftMs: number;
@@ -65,13 +65,13 @@ export type RedisState = Readonly<{
 }>;
 
 /** Desk lacks a permission or an address. This does not mean that the deployment is broken. */
-export const notReadable = (text: string): PermanentError => new PermanentError('NOT_READABLE', text);
+export const notReadableError = (text: string): PermanentError => new PermanentError('NOT_READABLE', text);
 
 /** Google responded, but an API, billing or the whole project is switched off. */
-export const switchedOff = (text: string, remedy: string): Error =>
+export const serviceDisabledError = (text: string, remedy: string): Error =>
   Object.assign(storeUnavailable(text), { remedy });
 
-/** Returns the remedy of an error from `switchedOff`. */
+/** Returns the remedy of an error from `serviceDisabledError`. */
 export function remedyFor(error: unknown): string | undefined {
   const remedy = propertyOf(error, 'remedy');
   return typeof remedy === 'string' ? remedy : undefined;
@@ -94,18 +94,18 @@ export const isNotReadable = (error: unknown): boolean =>
 export const idOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 
 /** The timeout for reading one claim. It matches the default of the claim stores. */
-export const CALL_MS = 5_000;
+export const CLAIM_READ_TIMEOUT_MS = 5_000;
 
-export const unrecognised = (what: string): PermanentError =>
-  notReadable(`This version cannot read the record: ${what}.`);
+export const unrecognisedRecordError = (detail: string): PermanentError =>
+  notReadableError(`This version cannot read the record: ${detail}.`);
 
 /** Returns the named consumer, or all consumers. Throws ConfigError if the name is not in the description. */
 export function functionsOf({ functions }: Description, consumer?: string): readonly DescribedFunction[] {
   if (consumer === undefined) return functions;
   if (functions.length === 0)
-    throw refused('consumer', consumer, 'none, because the description has no function or subscriber');
-  oneOf(...functions.map((each) => each.consumer))('consumer', consumer);
-  return functions.filter((each) => each.consumer === consumer);
+    throw optionError('consumer', consumer, 'none, because the description has no function or subscriber');
+  oneOf(...functions.map((candidate) => candidate.consumer))('consumer', consumer);
+  return functions.filter((candidate) => candidate.consumer === consumer);
 }
 
 export const usesLatest = ({ environment }: DescribedFunction): boolean =>

@@ -3,10 +3,16 @@
  * Terraform, `gcloud.sh` or the local stack writes it. The file repeats each function's environment variables as
  * deployed, so that Desk can compare them with the live service. It contains no secrets.
  */
-import { CLAIMING, DELAYING, FUNCTION_KINDS, type FunctionKind, ORDERING } from '../../config/index.ts';
+import {
+  CLAIMING_KINDS,
+  DELAYING_KINDS,
+  FUNCTION_KINDS,
+  type FunctionKind,
+  ORDERING_KINDS,
+} from '../../config/index.ts';
 import type { Duration } from '../../core/duration.ts';
 import * as variable from '../../environment/index.ts';
-import { ConfigError, refused, refusedAs } from '../../core/errors.ts';
+import { ConfigError, optionError, describedOptionError } from '../../core/errors.ts';
 import { InputError, parseJsonDocument } from '../../input/index.ts';
 import * as is from '../../core/options.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
@@ -107,7 +113,7 @@ export type Description = Omit<DescriptionFile, 'functions' | 'app' | 'orchestra
 export function parseDescription(text: string): Description {
   is.anyText('description', text);
   const parsed = parseJson(text);
-  is.atLeast<DescriptionFile>(FILE)('description', parsed);
+  is.looseObjectOf<DescriptionFile>(FILE_SHAPE)('description', parsed);
   const { app, ...file } = parsed as DescriptionFile;
   const functions = file.functions.map((entry, index) => {
     try {
@@ -128,8 +134,9 @@ export function parseDescription(text: string): Description {
     ),
   }));
   const consumers = [...functions, ...orchestrators].map(({ consumer }) => consumer);
-  const repeated = consumers.find((consumer, index) => consumers.indexOf(consumer) !== index);
-  if (repeated !== undefined) throw refused('CONSUMER', repeated, 'a different name for each function');
+  const duplicateName = consumers.find((consumer, index) => consumers.indexOf(consumer) !== index);
+  if (duplicateName !== undefined)
+    throw optionError('CONSUMER', duplicateName, 'a different name for each function');
   return { ...file, functions, orchestrators };
 }
 
@@ -139,7 +146,7 @@ function parseJson(text: string): unknown {
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
     const problem = `not valid JSON (line ${error.line}: ${error.problem})`;
-    throw refusedAs('description', problem, 'the text of guarantees.json');
+    throw describedOptionError('description', problem, 'the text of guarantees.json');
   }
 }
 
@@ -176,13 +183,13 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
       deadLetterSubscription: subscription('deadLetterSubscription', deadLetterSubscription),
     }),
     firestore: variable.firestoreNames(environment),
-    claims: CLAIMING.includes(kind)
+    claims: CLAIMING_KINDS.includes(kind)
       ? { store: variable.choice(environment, 'DEDUP_STORE', ['firestore', 'redis', 'postgres']) }
       : undefined,
-    streams: ORDERING.includes(kind)
+    streams: ORDERING_KINDS.includes(kind)
       ? { scope: variable.choice(environment, 'ORDER_SCOPE', ['source', 'consumer']) }
       : undefined,
-    delays: DELAYING.includes(kind)
+    delays: DELAYING_KINDS.includes(kind)
       ? {
           queues: variable.delayQueues(environment, project),
           topic: policyReturnTopic === undefined ? plainDueTopic : topic('RETURN_TOPIC', policyReturnTopic),
@@ -194,75 +201,83 @@ function describeFunction(project: string, entry: FunctionEntry): DescribedFunct
 }
 
 /** These variables may contain a password, so Desk reads them from its own environment. */
-const SECRETS = ['REDIS_URL', 'POSTGRES_URL'];
+const SECRET_VARIABLES = ['REDIS_URL', 'POSTGRES_URL'];
 
-const variables: is.Check = (path, value) => {
+const checkVariables: is.Check = (path, value) => {
   is.isObject(path, value);
   for (const [name, text] of Object.entries(value as object)) {
-    if (SECRETS.includes(name)) throw refusedAs(`${path}.${name}`, 'set', 'no secret in this file');
+    if (SECRET_VARIABLES.includes(name))
+      throw describedOptionError(`${path}.${name}`, 'set', 'no secret in this file');
     is.anyText(`${path}.${name}`, text);
   }
 };
 
 /** The name becomes part of a Google API URL, so it must not contain URL syntax. */
-const resource =
-  (form: RegExp, accepted: string): is.Check =>
+const resourceNameCheck =
+  (pattern: RegExp, accepted: string): is.Check =>
   (path, value) => {
-    if (typeof value !== 'string' || !form.test(value)) throw refused(path, value, accepted);
+    if (typeof value !== 'string' || !pattern.test(value)) throw optionError(path, value, accepted);
   };
 
-const SERVICE: is.Shape<Required<Service>> = {
-  environment: is.required(variables),
+const SERVICE_SHAPE: is.Shape<Required<Service>> = {
+  environment: is.required(checkVariables),
   url: is.text,
-  service: resource(
+  service: resourceNameCheck(
     /^(projects\/[\w:.-]+\/locations\/[\w-]+|apps\/[\w:.-]+)\/services\/[\w-]+$/,
     'projects/P/locations/L/services/S or apps/P/services/S',
   ),
   account: is.text,
 };
 
-const FUNCTION: is.Shape<Required<FunctionEntry>> = {
-  ...SERVICE,
+const FUNCTION_SHAPE: is.Shape<Required<FunctionEntry>> = {
+  ...SERVICE_SHAPE,
   kind: is.required(is.oneOf(...FUNCTION_KINDS)),
   sourceTopic: is.required(is.text),
   returnTopic: is.text,
   deadLetterSubscription: is.text,
   pushAccount: is.text,
-  subscription: is.atLeast<PlannedSubscription>({
+  subscription: is.looseObjectOf<PlannedSubscription>({
     ackDeadline: is.duration,
     retention: is.duration,
     topicRetention: is.duration,
     minimumBackoff: is.duration,
     maximumBackoff: is.duration,
-    maxDeliveryAttempts: is.whole(5, 100),
+    maxDeliveryAttempts: is.integer(5, 100),
     filter: is.anyText,
   }),
-  sweep: is.atLeast<NonNullable<FunctionEntry['sweep']>>({
+  sweep: is.looseObjectOf<NonNullable<FunctionEntry['sweep']>>({
     every: is.required(is.durationFrom('1s')),
-    job: resource(/^projects\/[\w:.-]+\/locations\/[\w-]+\/jobs\/[\w-]+$/, 'projects/P/locations/L/jobs/J'),
+    job: resourceNameCheck(
+      /^projects\/[\w:.-]+\/locations\/[\w-]+\/jobs\/[\w-]+$/,
+      'projects/P/locations/L/jobs/J',
+    ),
     account: is.text,
   }),
 };
 
-const orchestrator: is.Check = (path, value) => {
-  const named = { consumer: is.required(is.text), topic: is.required(is.text) };
-  is.atLeast({ ...named, schema: checkIdentifier, collection: is.text })(path, value);
-  const places = ['schema', 'collection'].filter((field) => field in (value as object));
-  if (places.length !== 1)
-    throw refusedAs(path, `in ${places.length} stores`, 'either a Postgres schema or a Firestore collection');
+const checkOrchestrator: is.Check = (path, value) => {
+  const commonShape = { consumer: is.required(is.text), topic: is.required(is.text) };
+  is.looseObjectOf({ ...commonShape, schema: checkIdentifier, collection: is.text })(path, value);
+  const storeFields = ['schema', 'collection'].filter((field) => field in (value as object));
+  if (storeFields.length !== 1)
+    throw describedOptionError(
+      path,
+      `in ${storeFields.length} stores`,
+      'either a Postgres schema or a Firestore collection',
+    );
 };
 
-const FILE: is.Shape<Required<DescriptionFile>> = {
-  version: is.required(is.whole(1, 1)),
-  project: is.required(resource(/^[\w:.-]+$/, 'the project ID')),
-  projectNumber: resource(/^\d+$/, 'the project number as a string'),
-  functions: is.required(is.listOf(is.atLeast<FunctionEntry>(FUNCTION))),
+const FILE_SHAPE: is.Shape<Required<DescriptionFile>> = {
+  version: is.required(is.integer(1, 1)),
+  project: is.required(resourceNameCheck(/^[\w:.-]+$/, 'the project ID')),
+  projectNumber: resourceNameCheck(/^\d+$/, 'the project number as a string'),
+  functions: is.required(is.listOf(is.looseObjectOf<FunctionEntry>(FUNCTION_SHAPE))),
   app: checkApp,
-  orchestrators: is.listOf(orchestrator),
-  republisher: is.atLeast<Service>(SERVICE),
+  orchestrators: is.listOf(checkOrchestrator),
+  republisher: is.looseObjectOf<Service>(SERVICE_SHAPE),
   localStack: is.text,
-  thresholds: is.atLeast<NonNullable<DescriptionFile['thresholds']>>({
-    backlog: is.whole(1),
+  thresholds: is.looseObjectOf<NonNullable<DescriptionFile['thresholds']>>({
+    backlog: is.integer(1),
     wait: is.duration,
   }),
 };

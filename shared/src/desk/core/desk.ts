@@ -2,7 +2,7 @@
  * Desk's ports. Desk never runs a handler or creates a task. It only changes stored state, and the consumers act on it.
  */
 import type { Clock } from '../../core/clock.ts';
-import { PermanentError, refused } from '../../core/errors.ts';
+import { PermanentError, optionError } from '../../core/errors.ts';
 import type { JobViews } from '../../jobs/job-views.ts';
 import type { Jobs } from '../../jobs/jobs.ts';
 import type { Log } from '../../core/log.ts';
@@ -40,7 +40,7 @@ export type Desk = Readonly<{
   log: Log;
   records: Records;
   publisher: Publisher;
-  storesOf(described: DescribedFunction): Stores;
+  storesOf(consumerConfig: DescribedFunction): Stores;
   sagasOf(orchestrator: Orchestrator): Stores['sagas'];
   /** Opens the Postgres outbox. Absent unless `OUTBOX_SCHEMA` is set. */
   postgresOutbox?: (() => Promise<RelayStore>) | undefined;
@@ -59,7 +59,7 @@ export type Desk = Readonly<{
    * the temporary subscription. Rejects with `DESK_NOT_POSSIBLE` if the topic's retention is too short.
    */
   retained(
-    described: DescribedFunction,
+    consumerConfig: DescribedFunction,
     id: string,
     period: Readonly<{ fromMs: number; toMs: number }>,
   ): AsyncIterable<readonly Message[]>;
@@ -71,18 +71,21 @@ export const streamRefOf = ({ consumer, source, streams }: DescribedFunction, ke
   key,
 });
 
-/** Returns the named consumer. The name is optional if `among` has only one entry. */
-export function functionOf<Described extends Pick<DescribedFunction, 'consumer'>>(
-  among: readonly Described[],
+/** Returns the named consumer. The name is optional if `candidates` has only one entry. */
+export function selectConsumer<Described extends Pick<DescribedFunction, 'consumer'>>(
+  candidates: readonly Described[],
   consumer: string | undefined,
 ): Described {
-  const [found, other] = among.filter((one) => consumer === undefined || one.consumer === consumer);
-  if (found !== undefined && other === undefined) return found;
-  if (among.length === 0) throw notFound('function of this kind in the description');
-  throw refused('consumer', consumer, among.map((one) => one.consumer).join(', '));
+  const [match, secondMatch] = candidates.filter(
+    (candidate) => consumer === undefined || candidate.consumer === consumer,
+  );
+  if (match !== undefined && secondMatch === undefined) return match;
+  if (candidates.length === 0) throw notFound('function of this kind in the description');
+  throw optionError('consumer', consumer, candidates.map((candidate) => candidate.consumer).join(', '));
 }
 
-export const notFound = (what: string): PermanentError =>
-  new PermanentError('DESK_NOT_FOUND', `There is no ${what}.`);
+export const notFound = (subject: string): PermanentError =>
+  new PermanentError('DESK_NOT_FOUND', `There is no ${subject}.`);
 
-export const notPossible = (why: string): PermanentError => new PermanentError('DESK_NOT_POSSIBLE', why);
+export const notPossibleError = (reason: string): PermanentError =>
+  new PermanentError('DESK_NOT_POSSIBLE', reason);

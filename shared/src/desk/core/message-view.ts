@@ -13,21 +13,27 @@ export type Content = Readonly<{
   isCut: boolean;
 }>;
 
-const MOST_BYTES = 4_096;
-const HEX_BYTES = 256;
+const MAX_PREVIEW_BYTES = 4_096;
+const MAX_HEX_PREVIEW_BYTES = 256;
 
 export function contentOf({ attributes, orderingKey, data }: Message): Content {
-  const unzipped = gunzipStart(data);
+  const unzipped = gunzipPrefix(data);
   const { form, preview, isCut } = previewOf(unzipped ?? data);
-  const shown = { form: unzipped === undefined ? form : `gzip, ${form}`, preview };
-  return { attributes, orderingKey, bytes: data.length, ...shown, isCut: isCut || data.length > MOST_BYTES };
+  const previewFields = { form: unzipped === undefined ? form : `gzip, ${form}`, preview };
+  return {
+    attributes,
+    orderingKey,
+    bytes: data.length,
+    ...previewFields,
+    isCut: isCut || data.length > MAX_PREVIEW_BYTES,
+  };
 }
 
 /** Reads only the start, which limits the damage of a zip bomb. Deflate expands data at most 1,032 times. */
-function gunzipStart(data: Buffer): Buffer | undefined {
+function gunzipPrefix(data: Buffer): Buffer | undefined {
   if (data[0] !== 0x1f || data[1] !== 0x8b) return undefined;
   try {
-    return gunzipSync(data.subarray(0, MOST_BYTES), { finishFlush: constants.Z_SYNC_FLUSH });
+    return gunzipSync(data.subarray(0, MAX_PREVIEW_BYTES), { finishFlush: constants.Z_SYNC_FLUSH });
   } catch {
     return undefined;
   }
@@ -35,15 +41,15 @@ function gunzipStart(data: Buffer): Buffer | undefined {
 
 /** JSON is not reformatted, because that would change large numbers and drop duplicate keys. */
 function previewOf(data: Buffer): Pick<Content, 'form' | 'preview' | 'isCut'> {
-  const isCut = data.length > MOST_BYTES;
+  const isCut = data.length > MAX_PREVIEW_BYTES;
   try {
-    const preview = new TextDecoder('utf-8', { fatal: true }).decode(data.subarray(0, MOST_BYTES), {
+    const preview = new TextDecoder('utf-8', { fatal: true }).decode(data.subarray(0, MAX_PREVIEW_BYTES), {
       stream: isCut,
     });
     return { form: 'text', preview, isCut };
   } catch {
-    const preview = data.toString('hex', 0, HEX_BYTES).replaceAll(/..(?!$)/g, '$& ');
-    return { form: 'hexadecimal', preview, isCut: data.length > HEX_BYTES };
+    const preview = data.toString('hex', 0, MAX_HEX_PREVIEW_BYTES).replaceAll(/..(?!$)/g, '$& ');
+    return { form: 'hexadecimal', preview, isCut: data.length > MAX_HEX_PREVIEW_BYTES };
   }
 }
 

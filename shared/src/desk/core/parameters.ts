@@ -6,7 +6,7 @@ import { parseDuration } from '../../core/duration.ts';
 import { ConfigError } from '../../core/errors.ts';
 import { byteLength } from '../../core/message.ts';
 import * as is from '../../core/options.ts';
-import { shownValue } from '../../core/shown-value.ts';
+import { formatValue } from '../../core/shown-value.ts';
 import { parseTimestamp } from '../../core/timestamp.ts';
 
 /** One input of an action. */
@@ -20,8 +20,8 @@ export type Parameter<Value = unknown> = Readonly<{
   isAdvanced?: true;
   /** Shown in printed commands for an optional parameter that is usually needed. */
   placeholder?: string;
-  /** `given` is undefined if the caller omitted the parameter. Throws ConfigError `INVALID_OPTION`. */
-  parse(name: string, given: unknown): Value;
+  /** `rawValue` is undefined if the caller omitted the parameter. Throws ConfigError `INVALID_OPTION`. */
+  parse(name: string, rawValue: unknown): Value;
 }>;
 
 export type Parameters = Readonly<Record<string, Parameter>>;
@@ -30,19 +30,24 @@ export type InputOf<Declared extends Parameters> = {
 };
 
 /** An empty string counts as omitted, because a form sends one for each blank field. */
-export function parseInput(parameters: Parameters, given: unknown): InputOf<Parameters> {
-  const declared = Object.entries(parameters);
-  is.checkOptions(given, Object.fromEntries(declared.map(([name]) => [name, is.anything])));
+export function parseInput(parameters: Parameters, rawValue: unknown): InputOf<Parameters> {
+  const definitions = Object.entries(parameters);
+  is.checkOptions(rawValue, Object.fromEntries(definitions.map(([name]) => [name, is.anything])));
   return Object.fromEntries(
-    declared.map(([name, { parse }]) => {
-      const value: unknown = Reflect.get(given as object, name);
+    definitions.map(([name, { parse }]) => {
+      const value: unknown = Reflect.get(rawValue as object, name);
       return [name, parse(name, value === '' || value === null ? undefined : value)];
     }),
   );
 }
 
-function invalid(path: string, given: unknown, accepted: string, text?: string): ConfigError {
-  const value = shownValue(given);
+function invalidParameterError(
+  path: string,
+  rawValue: unknown,
+  accepted: string,
+  text?: string,
+): ConfigError {
+  const value = formatValue(rawValue);
   const option = { path, value, accepted };
   return new ConfigError('INVALID_OPTION', text ?? `${path} must be ${accepted}, but is ${value}.`, {
     option,
@@ -50,27 +55,32 @@ function invalid(path: string, given: unknown, accepted: string, text?: string):
 }
 
 /** Room for the longest attribute with its name, and for a page token that holds the longest key. */
-const TEXT_BYTES = 1_400;
+const MAX_TEXT_BYTES = 1_400;
 
-function parseText(name: string, given: unknown): string {
-  if (typeof given === 'string' && given !== '' && given.isWellFormed() && byteLength(given) <= TEXT_BYTES)
-    return given;
-  throw invalid(name, given, `text of 1 to ${TEXT_BYTES} bytes`);
+function parseText(name: string, rawValue: unknown): string {
+  if (
+    typeof rawValue === 'string' &&
+    rawValue !== '' &&
+    rawValue.isWellFormed() &&
+    byteLength(rawValue) <= MAX_TEXT_BYTES
+  )
+    return rawValue;
+  throw invalidParameterError(name, rawValue, `text of 1 to ${MAX_TEXT_BYTES} bytes`);
 }
 
 const optional = <Value>(help: string, parse: Parameter<Value>['parse']): Parameter<Value | undefined> => ({
   kind: 'text',
   help,
-  parse: (name, given) => (given === undefined ? undefined : parse(name, given)),
+  parse: (name, rawValue) => (rawValue === undefined ? undefined : parse(name, rawValue)),
 });
 
 export const required = <Value>(parameter: Parameter<Value | undefined>): Parameter<Value> => ({
   ...parameter,
   isRequired: true,
-  parse(name, given) {
-    const value = parameter.parse(name, given);
+  parse(name, rawValue) {
+    const value = parameter.parse(name, rawValue);
     if (value === undefined)
-      throw invalid(name, given, parameter.help, `${name} is required: ${parameter.help}.`);
+      throw invalidParameterError(name, rawValue, parameter.help, `${name} is required: ${parameter.help}.`);
     return value;
   },
 });
@@ -82,11 +92,11 @@ export const advanced = <Value>(parameter: Parameter<Value>): Parameter<Value> =
 
 export const withDefault = <Value extends string | number>(
   parameter: Parameter<Value | undefined>,
-  standard: NoInfer<Value>,
+  defaultValue: NoInfer<Value>,
 ): Parameter<Value> => ({
   ...parameter,
-  help: `${parameter.help} (default: ${standard})`,
-  parse: (name, given) => parameter.parse(name, given) ?? standard,
+  help: `${parameter.help} (default: ${defaultValue})`,
+  parse: (name, rawValue) => parameter.parse(name, rawValue) ?? defaultValue,
 });
 
 export const text = (help: string): Parameter<string | undefined> => optional(help, parseText);
@@ -95,73 +105,80 @@ export const choice = <const Word extends string>(
   help: string,
   choices: readonly Word[],
 ): Parameter<Word | undefined> => ({
-  ...optional(help, (name, given) => {
-    const word = choices.find((one) => one === given);
-    if (word === undefined) throw invalid(name, given, `one of ${choices.join(', ')}`);
-    return word;
+  ...optional(help, (name, rawValue) => {
+    const match = choices.find((candidate) => candidate === rawValue);
+    if (match === undefined) throw invalidParameterError(name, rawValue, `one of ${choices.join(', ')}`);
+    return match;
   }),
   choices,
 });
 
-export const whole = (help: string, from: number, to?: number): Parameter<number | undefined> =>
-  optional(help, (name, given) => {
-    const value = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
-    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= from && value <= (to ?? value))
+export const integer = (help: string, min: number, max?: number): Parameter<number | undefined> =>
+  optional(help, (name, rawValue) => {
+    const value = typeof rawValue === 'string' && /^\d+$/.test(rawValue) ? Number(rawValue) : rawValue;
+    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= (max ?? value))
       return value;
-    throw invalid(name, value, `an integer from ${from}${to === undefined ? '' : ` to ${to}`}`);
+    throw invalidParameterError(
+      name,
+      value,
+      `an integer from ${min}${max === undefined ? '' : ` to ${max}`}`,
+    );
   });
 
 /** The value stays a string, so that a link can include it. Parse it with `toMilliseconds`. */
 export const duration = (help: string): Parameter<string | undefined> =>
-  optional(help, (name, given) => {
-    if (parseDuration(given) === undefined) throw invalid(name, given, 'a duration such as 30s, 5m or 2h');
-    return given as string;
+  optional(help, (name, rawValue) => {
+    if (parseDuration(rawValue) === undefined)
+      throw invalidParameterError(name, rawValue, 'a duration such as 30s, 5m or 2h');
+    return rawValue as string;
   });
 
 /** The value is an ISO 8601 string in UTC. */
 export const time = (help: string): Parameter<string | undefined> =>
-  optional(`${help}, such as 2030-01-31T08:00:00Z`, (name, given) => {
+  optional(`${help}, such as 2030-01-31T08:00:00Z`, (name, rawValue) => {
     // An operator may paste a time as the pages print it.
-    const milliseconds = parseTimestamp(parseText(name, given).replace(/^(\S+) (\S+) UTC$/, '$1T$2Z'));
-    if (milliseconds === undefined) throw invalid(name, given, 'a time such as 2030-01-31T08:00:00Z');
+    const milliseconds = parseTimestamp(parseText(name, rawValue).replace(/^(\S+) (\S+) UTC$/, '$1T$2Z'));
+    if (milliseconds === undefined)
+      throw invalidParameterError(name, rawValue, 'a time such as 2030-01-31T08:00:00Z');
     return new Date(milliseconds).toISOString();
   });
 
 export const flag = (help: string): Parameter<boolean> => ({
   kind: 'flag',
   help,
-  parse(name, given = false) {
-    if (given === true || given === 'true') return true;
-    if (given === false || given === 'false') return false;
-    throw invalid(name, given, 'true or false');
+  parse(name, rawValue = false) {
+    if (rawValue === true || rawValue === 'true') return true;
+    if (rawValue === false || rawValue === 'false') return false;
+    throw invalidParameterError(name, rawValue, 'true or false');
   },
 });
 
-const LARGEST_PAGE = 200;
+const MAX_PAGE_SIZE = 200;
 
 /** A list of at most one page of strings. Duplicates are removed. */
 export const list = (help: string): Parameter<readonly string[]> => ({
   kind: 'list',
   help,
-  parse(name, given = []) {
-    const all: readonly unknown[] = Array.isArray(given) ? given : [given];
-    if (all.length > LARGEST_PAGE) throw invalid(name, given, `at most ${LARGEST_PAGE} values`);
-    return [...new Set(all.map((one) => parseText(name, one)))];
+  parse(name, rawValue = []) {
+    const values: readonly unknown[] = Array.isArray(rawValue) ? rawValue : [rawValue];
+    if (values.length > MAX_PAGE_SIZE)
+      throw invalidParameterError(name, rawValue, `at most ${MAX_PAGE_SIZE} values`);
+    return [...new Set(values.map((item) => parseText(name, item)))];
   },
 });
 
-export const bytes = (help: string, most: number): Parameter<Buffer | undefined> => ({
-  ...optional(help, (name, given) => {
-    const decoded = Buffer.from(typeof given === 'string' ? given : '', 'base64');
-    if (decoded.length <= most && decoded.toString('base64') === given) return decoded;
-    const accepted = `at most ${most} bytes (base64 in JSON)`;
-    throw invalid(name, decoded, accepted, `${name} must be ${accepted}.`);
+export const bytes = (help: string, maxBytes: number): Parameter<Buffer | undefined> => ({
+  ...optional(help, (name, rawValue) => {
+    const decoded = Buffer.from(typeof rawValue === 'string' ? rawValue : '', 'base64');
+    if (decoded.length <= maxBytes && decoded.toString('base64') === rawValue) return decoded;
+    const accepted = `at most ${maxBytes} bytes (base64 in JSON)`;
+    throw invalidParameterError(name, decoded, accepted, `${name} must be ${accepted}.`);
   }),
   kind: 'bytes',
 });
 
-export const PAGE = {
-  pageSize: advanced(withDefault(whole(`rows per page, 1 to ${LARGEST_PAGE}`, 1, LARGEST_PAGE), 50)),
+export const PAGINATION = {
+  pageSize: advanced(withDefault(integer(`rows per page, 1 to ${MAX_PAGE_SIZE}`, 1, MAX_PAGE_SIZE), 50)),
   pageToken: text('nextPageToken of the previous page'),
 } as const;
 
@@ -169,13 +186,13 @@ export const PAGE = {
 export const parseAttributes = (name: string, pairs: readonly string[]): Readonly<Record<string, string>> =>
   Object.fromEntries(
     pairs.map((pair) => {
-      const at = pair.indexOf('=');
+      const separatorIndex = pair.indexOf('=');
       // The error must not quote the entry, because it goes into the audit log, which viewers can read.
-      if (at < 1)
+      if (separatorIndex < 1)
         throw new ConfigError(
           'INVALID_OPTION',
           `Write each attribute as NAME=VALUE, such as region=eu. An entry in "${name}" has no name or no "=".`,
         );
-      return [pair.slice(0, at), pair.slice(at + 1)];
+      return [pair.slice(0, separatorIndex), pair.slice(separatorIndex + 1)];
     }),
   );

@@ -2,7 +2,7 @@
  * The storage port for dead letters, plans and the audit log. A store only reads, compares versions and writes. Each
  * record has up to three sort keys, so no query needs a composite index.
  */
-import { LAST, sortedMs } from '../../core/shards.ts';
+import { MAX_CODE_POINT, sortableMs } from '../../core/shards.ts';
 
 export type Collection = 'dead-letters' | 'plans' | 'audit';
 export const INDEXES = ['byTime', 'byGroup', 'byKey'] as const;
@@ -48,8 +48,8 @@ export type Records = Readonly<{
     collection: Collection,
     query: Query,
   ): Promise<Readonly<{ items: readonly Stored<Value>[]; next?: string }>>;
-  /** Stops counting at `most`. */
-  count(collection: Collection, range: Range, most: number): Promise<number>;
+  /** Stops counting at `maxCount`. */
+  count(collection: Collection, range: Range, maxCount: number): Promise<number>;
   /**
    * Applies all writes or none. Returns false if a record does not match its `over` condition. A client may retry a
    * request internally, so false can also mean that this commit was applied. The caller must read again.
@@ -61,15 +61,16 @@ export type Records = Readonly<{
 export const isRecordId = (id: string): boolean => /^[A-Za-z0-9][\w-]{0,99}$/.test(id);
 
 /** Builds a record's sort key under `prefix`, which is empty or ends with a slash. */
-export const keyAt = (prefix: string, atMs: number, id: string): string => `${prefix}${sortedMs(atMs)}/${id}`;
+export const timeSortKey = (prefix: string, atMs: number, id: string): string =>
+  `${prefix}${sortableMs(atMs)}/${id}`;
 
-/** The range of records under `prefix`. For keys from `keyAt`, it can be limited to the period between two ISO times. */
+/** The range of records under `prefix`. For keys from `timeSortKey`, it can be limited to the period between two ISO times. */
 export const rangeOf = (
   index: Index,
   prefix: string,
   { from, to }: Readonly<{ from?: string | undefined; to?: string | undefined }> = {},
 ): Range => ({
   index,
-  from: `${prefix}${from === undefined ? '' : sortedMs(Date.parse(from))}`,
-  to: `${prefix}${to === undefined ? LAST : sortedMs(Date.parse(to))}`,
+  from: `${prefix}${from === undefined ? '' : sortableMs(Date.parse(from))}`,
+  to: `${prefix}${to === undefined ? MAX_CODE_POINT : sortableMs(Date.parse(to))}`,
 });

@@ -20,20 +20,20 @@ export async function storeParts(
   owner: Pick<Write, 'collection' | 'id' | 'expiresAtMs'>,
   message: Message,
 ): Promise<Readonly<{ bytes: Uint8Array; parts: readonly string[] }>> {
-  const whole = encodeMessage(message);
+  const encoded = encodeMessage(message);
   const parts: string[] = [];
-  for (let from = PART_BYTES; from < whole.length; from += PART_BYTES) {
-    const bytes = whole.subarray(from, from + PART_BYTES);
+  for (let offset = PART_BYTES; offset < encoded.length; offset += PART_BYTES) {
+    const bytes = encoded.subarray(offset, offset + PART_BYTES);
     // The ID depends on the content, so an existing part with this ID is already correct.
-    const id = `part-${hashOf(owner.id, String(from), bytes)}`;
-    await create(records, { ...owner, id, value: {}, bytes });
+    const id = `part-${hashOf(owner.id, String(offset), bytes)}`;
+    await createIfAbsent(records, { ...owner, id, value: {}, bytes });
     parts.push(id);
   }
-  return { bytes: whole.subarray(0, PART_BYTES), parts };
+  return { bytes: encoded.subarray(0, PART_BYTES), parts };
 }
 
 /** Creates a record unless it exists. */
-export async function create(records: Records, write: Omit<Write, 'over'>): Promise<void> {
+export async function createIfAbsent(records: Records, write: Omit<Write, 'over'>): Promise<void> {
   if (await records.commit([{ ...write, over: 'absent' }])) return;
   if ((await records.get(write.collection, write.id)) === undefined)
     throw storeUnavailable(`Could not write the record ${write.id}. Try again.`);

@@ -20,22 +20,22 @@ export type AppEntry = Readonly<{
   account?: string;
 }>;
 
-const checkSubscriber = is.atLeast<Subscriber>({
+const checkSubscriber = is.looseObjectOf<Subscriber>({
   ...DEPLOYED_SUBSCRIBER_SHAPE,
   topic: is.required(is.text),
   subscription: is.required(is.text),
   returnTopic: is.required(is.text),
 });
 
-export const checkApp = is.atLeast<AppEntry>({
-  version: is.whole(1, 1),
+export const checkApp = is.looseObjectOf<AppEntry>({
+  version: is.integer(1, 1),
   project: is.text,
   firestore: is.required(
-    is.atLeast<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
+    is.looseObjectOf<AppEntry['firestore']>({ database: is.required(is.text), prefix: is.required(is.text) }),
   ),
-  delay: is.atLeast<Delay>({
+  delay: is.looseObjectOf<Delay>({
     queues: is.required(is.listOf(is.text)),
-    republisher: is.atLeast<Republisher>({ service: is.text, url: is.text, serviceAccount: is.text }),
+    republisher: is.looseObjectOf<Republisher>({ service: is.text, url: is.text, serviceAccount: is.text }),
   }),
   subscribers: is.required(is.recordOf(checkSubscriber)),
   account: is.text,
@@ -44,44 +44,44 @@ export const checkApp = is.atLeast<AppEntry>({
 export function describeSubscribers(project: string, { firestore, delay, subscribers, account }: AppEntry) {
   const { url, serviceAccount } = delay?.republisher ?? {};
   // The doctor reads these settings under the names of a function's variables.
-  const shared = { FIRESTORE_DATABASE: firestore.database, COLLECTION_PREFIX: firestore.prefix };
-  const delaying = {
+  const firestoreVariables = { FIRESTORE_DATABASE: firestore.database, COLLECTION_PREFIX: firestore.prefix };
+  const delayVariables = {
     ...(delay && { DELAY_QUEUES: delay.queues.join(',') }),
     ...(url && { REPUBLISHER_URL: url }),
     ...(serviceAccount && { REPUBLISHER_SERVICE_ACCOUNT: serviceAccount }),
   };
-  return Object.entries(subscribers).map(([consumer, each]) => {
+  return Object.entries(subscribers).map(([consumer, subscriber]) => {
     const path = `description.app.subscribers.${consumer}`;
     const resolve = (kind: 'topics' | 'subscriptions', key: keyof Subscriber, id: string): string =>
       fullName(project, kind, `${path}.${key}`, id);
-    const isDelaying = usesQueue(each);
-    if (isDelaying) is.required(is.isObject)('description.app.delay', delay);
-    const returnTopic = resolve('topics', 'returnTopic', each.returnTopic);
-    const deadLetterTopic = resolve('topics', 'deadLetterTopic', each.deadLetterTopic);
+    const usesDelayQueue = usesQueue(subscriber);
+    if (usesDelayQueue) is.required(is.isObject)('description.app.delay', delay);
+    const returnTopic = resolve('topics', 'returnTopic', subscriber.returnTopic);
+    const deadLetterTopic = resolve('topics', 'deadLetterTopic', subscriber.deadLetterTopic);
     return {
       kind: 'subscriber',
       consumer,
       environment: {
-        ...shared,
-        ...(isDelaying && delaying),
-        ...policyVariables(each),
+        ...firestoreVariables,
+        ...(usesDelayQueue && delayVariables),
+        ...policyVariables(subscriber),
       },
       ...(account !== undefined && { account }),
-      source: resolve('subscriptions', 'subscription', each.subscription),
-      sourceTopic: resolve('topics', 'topic', each.topic),
+      source: resolve('subscriptions', 'subscription', subscriber.subscription),
+      sourceTopic: resolve('topics', 'topic', subscriber.topic),
       targetTopic: undefined,
       returnTopic,
       returnSubscription:
-        each.returnSubscription === undefined
+        subscriber.returnSubscription === undefined
           ? returnTopic.replace('/topics/', '/subscriptions/')
-          : resolve('subscriptions', 'returnSubscription', each.returnSubscription),
+          : resolve('subscriptions', 'returnSubscription', subscriber.returnSubscription),
       deadLetterTopic,
       deadLetterSubscription: deadLetterTopic.replace('/topics/', '/subscriptions/'),
-      firestore: firestoreNames(shared),
-      claims: each.once ? ({ store: 'firestore' } as const) : undefined,
-      streams: each.inOrder ? ({ scope: 'source' } as const) : undefined,
-      delays: isDelaying
-        ? ({ queues: delayQueues(delaying, project), topic: returnTopic, ledger: 'keys' } as const)
+      firestore: firestoreNames(firestoreVariables),
+      claims: subscriber.once ? ({ store: 'firestore' } as const) : undefined,
+      streams: subscriber.inOrder ? ({ scope: 'source' } as const) : undefined,
+      delays: usesDelayQueue
+        ? ({ queues: delayQueues(delayVariables, project), topic: returnTopic, ledger: 'keys' } as const)
         : undefined,
       hasOutbox: false,
     } as const;

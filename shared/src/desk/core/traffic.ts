@@ -5,7 +5,7 @@
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { textOf } from '../../core/errors.ts';
 import type { DescribedFunction } from './description.ts';
-import { askingOnce, type Point, type SeriesName } from './cloud.ts';
+import { withCachedReads, type Point, type SeriesName } from './cloud.ts';
 import { type Deployment, functionsOf } from './deployment.ts';
 
 export type TrafficQuery = Readonly<{ consumer?: string | undefined; period?: Duration }>;
@@ -20,14 +20,14 @@ type Series = Readonly<{
   unknown?: string;
 }>;
 
-type Verdict = Readonly<{ state: 'within' | 'crossed' | 'unknown'; text: string }>;
+type ThresholdResult = Readonly<{ state: 'within' | 'crossed' | 'unknown'; text: string }>;
 
 export type Traffic = Readonly<{
   fromMs: number;
   toMs: number;
   functions: readonly Readonly<{
     consumer: string;
-    thresholds: readonly Verdict[];
+    thresholds: readonly ThresholdResult[];
     series: readonly Series[];
   }>[];
 }>;
@@ -46,29 +46,31 @@ const MINUTE_MS = 60_000;
 const MAX_POINTS = 240;
 
 /** Rejects only with ConfigError, for a consumer that is not described. */
-export async function readTraffic(given: Deployment, query: TrafficQuery = {}): Promise<Traffic> {
-  const deployment = { ...given, cloud: askingOnce(given.cloud) };
+export async function readTraffic(baseDeployment: Deployment, query: TrafficQuery = {}): Promise<Traffic> {
+  const deployment = { ...baseDeployment, cloud: withCachedReads(baseDeployment.cloud) };
   const { consumer, period = '1h' } = query;
-  const limits = limitsOf(deployment);
-  const seriesOf = (described: DescribedFunction): Promise<Series>[] =>
-    SERIES.filter(([name]) => name !== 'lateness' || described.delays).map(async ([name, title, unit]) => {
-      const head = {
-        name,
-        title,
-        unit,
-        ...((name === 'backlog' || name === 'oldest') && { threshold: limits[name] }),
-      };
-      try {
-        return { ...head, points: await pointsOf(deployment, described, name, period) };
-      } catch (error) {
-        return { ...head, points: [], unknown: textOf(error) };
-      }
-    });
+  const limits = thresholdsOf(deployment);
+  const seriesOf = (consumerConfig: DescribedFunction): Promise<Series>[] =>
+    SERIES.filter(([name]) => name !== 'lateness' || consumerConfig.delays).map(
+      async ([name, title, unit]) => {
+        const seriesInfo = {
+          name,
+          title,
+          unit,
+          ...((name === 'backlog' || name === 'oldest') && { threshold: limits[name] }),
+        };
+        try {
+          return { ...seriesInfo, points: await readPoints(deployment, consumerConfig, name, period) };
+        } catch (error) {
+          return { ...seriesInfo, points: [], unknown: textOf(error) };
+        }
+      },
+    );
   const functions = await Promise.all(
-    functionsOf(deployment.description, consumer).map(async (described) => ({
-      consumer: described.consumer,
-      series: await Promise.all(seriesOf(described)),
-      thresholds: await judgeThresholds(deployment, described),
+    functionsOf(deployment.description, consumer).map(async (consumerConfig) => ({
+      consumer: consumerConfig.consumer,
+      series: await Promise.all(seriesOf(consumerConfig)),
+      thresholds: await checkThresholds(deployment, consumerConfig),
     })),
   );
   const toMs = deployment.clock.now();
@@ -76,7 +78,7 @@ export async function readTraffic(given: Deployment, query: TrafficQuery = {}): 
 }
 
 /** Returns the points up to now, oldest first. With several queues, each point is the worst of their values. */
-export async function pointsOf(
+export async function readPoints(
   { cloud, clock }: Deployment,
   { source, delays }: DescribedFunction,
   series: SeriesName,
@@ -85,44 +87,48 @@ export async function pointsOf(
   const [toMs, lengthMs] = [clock.now(), toMilliseconds(period)];
   const stepMs = Math.ceil(lengthMs / MAX_POINTS / MINUTE_MS) * MINUTE_MS;
   const names = series === 'lateness' || series === 'failedTasks' ? (delays?.queues ?? []) : [source];
-  const all = await Promise.all(
+  const pointsByName = await Promise.all(
     names.map((name) => cloud.series(series, name, { fromMs: toMs - lengthMs, toMs, stepMs })),
   );
-  const worst = new Map<number, number>();
-  for (const [atMs, value] of all.flat()) worst.set(atMs, Math.max(value, worst.get(atMs) ?? 0));
-  return [...worst].toSorted(([one], [other]) => one - other);
+  const maxByTime = new Map<number, number>();
+  for (const [atMs, value] of pointsByName.flat())
+    maxByTime.set(atMs, Math.max(value, maxByTime.get(atMs) ?? 0));
+  return [...maxByTime].toSorted(([a], [b]) => a - b);
 }
 
 /** A sample is taken each minute, and shows after up to four more: https://cloud.google.com/monitoring/api/metrics_gcp */
-const FRESH_MS = 5 * MINUTE_MS;
+const MAX_SAMPLE_AGE_MS = 5 * MINUTE_MS;
 
 /** Returns undefined if the latest sample is too old. */
-export async function presentValue(
+export async function readCurrentValue(
   deployment: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   series: SeriesName,
 ): Promise<number | undefined> {
-  const [atMs = 0, value] = (await pointsOf(deployment, described, series, '1h')).at(-1) ?? [];
-  return deployment.clock.now() - atMs <= FRESH_MS ? value : undefined;
+  const [atMs = 0, value] = (await readPoints(deployment, consumerConfig, series, '1h')).at(-1) ?? [];
+  return deployment.clock.now() - atMs <= MAX_SAMPLE_AGE_MS ? value : undefined;
 }
 
 /**
  * Pub/Sub has no distribution of the time that messages wait. The age of the oldest one bounds that time from above, so the
  * second threshold is on the 95th percentile of its samples. Never rejects.
  */
-export function judgeThresholds(deployment: Deployment, described: DescribedFunction): Promise<Verdict[]> {
-  const limits = limitsOf(deployment);
+export function checkThresholds(
+  deployment: Deployment,
+  consumerConfig: DescribedFunction,
+): Promise<ThresholdResult[]> {
+  const limits = thresholdsOf(deployment);
   return Promise.all(
-    THRESHOLDS.map(async ({ series, what, unit, summarise, meaning }): Promise<Verdict> => {
+    THRESHOLDS.map(async ({ series, what, unit, summarise, meaning }): Promise<ThresholdResult> => {
       try {
-        const points = await pointsOf(deployment, described, series, '1h');
+        const points = await readPoints(deployment, consumerConfig, series, '1h');
         if (points.length === 0)
           return { state: 'unknown', text: `${what} has no samples in the last hour.` };
-        const value = summarise(points.map(([, each]) => each));
-        const found = `${what} in the last hour is ${rounded(value)} ${unit}`;
+        const value = summarise(points.map(([, sample]) => sample));
+        const summary = `${what} in the last hour is ${roundToTenth(value)} ${unit}`;
         return value > limits[series]
-          ? { state: 'crossed', text: `${found}, above ${limits[series]} ${unit}: ${meaning}.` }
-          : { state: 'within', text: `${found}; the threshold is ${limits[series]} ${unit}.` };
+          ? { state: 'crossed', text: `${summary}, above ${limits[series]} ${unit}: ${meaning}.` }
+          : { state: 'within', text: `${summary}; the threshold is ${limits[series]} ${unit}.` };
       } catch (error) {
         return { state: 'unknown', text: `${what} could not be read: ${textOf(error)}` };
       }
@@ -143,14 +149,14 @@ const THRESHOLDS = [
     what: 'The longest wait (p95)',
     unit: 's',
     summarise: (values: readonly number[]) =>
-      values.toSorted((one, other) => one - other)[Math.ceil(values.length * 0.95) - 1] ?? 0,
+      values.toSorted((a, b) => a - b)[Math.ceil(values.length * 0.95) - 1] ?? 0,
     meaning: 'messages are waiting, or failing and being redelivered',
   },
 ] as const;
 
-export const limitsOf = ({ description: { thresholds } }: Deployment) => ({
+export const thresholdsOf = ({ description: { thresholds } }: Deployment) => ({
   backlog: thresholds?.backlog ?? 100,
   oldest: toMilliseconds(thresholds?.wait ?? '5s') / 1_000,
 });
 
-export const rounded = (value: number): number => Math.round(value * 10) / 10;
+export const roundToTenth = (value: number): number => Math.round(value * 10) / 10;

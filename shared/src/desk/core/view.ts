@@ -12,13 +12,22 @@ export type Call = Readonly<{ action: string; input: Values }>;
 export type Link = Call & Readonly<{ text: string }>;
 
 /** Text with a color. The text must be clear without the color. */
-type Toned = Readonly<{ text: string; tone: 'good' | 'warning' | 'error' }>;
+type ColoredText = Readonly<{ text: string; tone: 'good' | 'warning' | 'error' }>;
 /** A command for the operator to copy. */
 type Command = Readonly<{ text: string; isCommand: true }>;
 /** The path of a page in `docs/incidents`, which Desk serves. */
 type Incident = Readonly<{ text: string; isIncident: true }>;
 /** One value in a view. */
-export type Cell = string | number | Date | Link | Toned | (Link & Toned) | Command | Incident | undefined;
+export type Cell =
+  | string
+  | number
+  | Date
+  | Link
+  | ColoredText
+  | (Link & ColoredText)
+  | Command
+  | Incident
+  | undefined;
 
 /** A table in a view. */
 export type Table = Readonly<{
@@ -77,8 +86,8 @@ export type View = readonly (Block | false | undefined)[];
 
 export const link = (text: string, action: string, input: Values = {}): Link => ({ text, action, input });
 
-export const links = (...all: readonly (Link | false | undefined)[]): Block | undefined => {
-  const present = all.filter((one) => typeof one === 'object');
+export const links = (...candidates: readonly (Link | false | undefined)[]): Block | undefined => {
+  const present = candidates.filter((candidate) => typeof candidate === 'object');
   return present.length === 0 ? undefined : { kind: 'links', links: present };
 };
 
@@ -86,5 +95,5 @@ export const nextPage = (action: string, input: Values, pageToken: string | unde
   links(pageToken !== undefined && link('Next page', action, { ...input, pageToken }));
 
 /** Qualifies an empty-list message, because other pages may still have rows. */
-export const onThisPage = (pageToken: string | undefined, nextPageToken: string | undefined): string =>
+export const pageQualifier = (pageToken: string | undefined, nextPageToken: string | undefined): string =>
   (pageToken ?? nextPageToken) === undefined ? '' : ' on this page';

@@ -1,14 +1,14 @@
 /** The plans that change a stored dead letter and publish nothing: edit, discard and restore. */
 import { ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
-import { refusedAs, storeUnavailable } from '../../core/errors.ts';
+import { describedOptionError, storeUnavailable } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { byteLength, type Message } from '../../core/message.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { changed, DONE, kind, type Outcome, type Run } from '../plans/kind.ts';
+import { changedResult, DONE, definePlanKind, type ItemResult, type PlanRun } from '../plans/kind.ts';
 import type { Item } from '../plans/plan.ts';
 import type { Stored } from '../core/records.ts';
-import { forecast, whyInvalid } from './resend.ts';
+import { predictResend, findValidationError } from './resend.ts';
 import { link } from '../core/view.ts';
 import {
   applyEdit,
@@ -16,11 +16,11 @@ import {
   deadLetterWrites,
   type Edit,
   findDeadLetter,
-  messageOf,
+  readEditedMessage,
 } from './dead-letter.ts';
-import { candidatesOf, LEFT_OUT, SELECTION, selectionOf } from './selection.ts';
+import { candidatesOf, EXCLUSION_TEXTS, SELECTION, selectionOf } from './selection.ts';
 
-export const OF_DEAD_LETTERS = {
+export const DEAD_LETTER_PLAN_DEFAULTS = {
   role: 'operator',
   operand: 'ids',
   isRepeatable: true,
@@ -28,7 +28,7 @@ export const OF_DEAD_LETTERS = {
 } as const;
 
 /** Rejects if the record has changed since it was read. The plan engine then retries the item. */
-export async function update(
+export async function updateDeadLetter(
   { records, clock }: Desk,
   stored: Stored<DeadLetter>,
   fields: Partial<DeadLetter>,
@@ -38,23 +38,23 @@ export async function update(
   throw storeUnavailable(`Another process changed dead letter ${stored.id}. Try again.`);
 }
 
-export const changedSince = (stored: Stored<DeadLetter> | undefined): Outcome =>
-  changed(`it has changed since the dry run, and is ${stored?.value.state ?? 'gone'}`);
+export const changedSinceDryRun = (stored: Stored<DeadLetter> | undefined): ItemResult =>
+  changedResult(`it has changed since the dry run, and is ${stored?.value.state ?? 'gone'}`);
 
-async function change(
-  { desk, plan }: Run<unknown>,
+async function applyChange(
+  { desk, plan }: PlanRun<unknown>,
   item: Item,
   fields: (letter: DeadLetter) => Partial<DeadLetter> | Promise<Partial<DeadLetter>>,
-): Promise<Outcome> {
+): Promise<ItemResult> {
   const stored = await findDeadLetter(desk.records, item.id);
   if (stored?.value.plan === plan) return DONE;
-  if (stored?.version !== item.version) return changedSince(stored);
-  await update(desk, stored, { ...(await fields(stored.value)), plan });
+  if (stored?.version !== item.version) return changedSinceDryRun(stored);
+  await updateDeadLetter(desk, stored, { ...(await fields(stored.value)), plan });
   return DONE;
 }
 
-export const discard = kind({
-  ...OF_DEAD_LETTERS,
+export const discard = definePlanKind({
+  ...DEAD_LETTER_PLAN_DEFAULTS,
   name: 'dead-letters discard',
   title: 'Discard dead letters',
   summary: 'Drafts a plan that discards dead letters. It does not advance any stream.',
@@ -62,14 +62,14 @@ export const discard = kind({
     ...SELECTION,
     state: parameter.withDefault(parameter.choice('their state', ['open', 'relaunched']), 'open'),
   },
-  classes: { discarded: 'Will be discarded. You can restore it for 90 days.', ...LEFT_OUT },
+  classes: { discarded: 'Will be discarded. You can restore it for 90 days.', ...EXCLUSION_TEXTS },
   candidates: ({ desk, input }) =>
     candidatesOf(desk.records, [input.state], input, async () => ({ class: 'discarded', isIncluded: true })),
-  act: (run, item) => change(run, item, () => ({ state: 'discarded' })),
+  act: (run, item) => applyChange(run, item, () => ({ state: 'discarded' })),
 });
 
-export const restore = kind({
-  ...OF_DEAD_LETTERS,
+export const restore = definePlanKind({
+  ...DEAD_LETTER_PLAN_DEFAULTS,
   name: 'dead-letters restore',
   title: 'Restore dead letters',
   summary: 'Drafts a plan that reopens discarded or retried dead letters.',
@@ -80,17 +80,17 @@ export const restore = kind({
       'discarded',
     ),
   },
-  classes: { restored: 'Will be reopened.', ...LEFT_OUT },
+  classes: { restored: 'Will be reopened.', ...EXCLUSION_TEXTS },
   candidates: ({ desk, input }) =>
     candidatesOf(desk.records, [input.state], input, async () => ({ class: 'restored', isIncluded: true })),
-  act: (run, item) => change(run, item, () => ({ state: 'open' })),
+  act: (run, item) => applyChange(run, item, () => ({ state: 'open' })),
 });
 
 /** Edits share the dead letter's record with the first part of its message. */
-const EDITS_BYTES = 100_000;
+const MAX_EDITS_BYTES = 100_000;
 
-export const edit = kind({
-  ...OF_DEAD_LETTERS,
+export const edit = definePlanKind({
+  ...DEAD_LETTER_PLAN_DEFAULTS,
   name: 'dead-letters edit',
   title: 'Edit dead letters',
   summary: 'Drafts a plan that sets or removes attributes for the next retry. The original is kept.',
@@ -107,49 +107,53 @@ export const edit = kind({
     invalid: 'The edited message would be rejected. The note gives the reason.',
     unchanged: 'It has these attributes already.',
     'no-conflict': 'Its dedupId has no conflict, so a new dedupId could make it run twice.',
-    ...LEFT_OUT,
+    ...EXCLUSION_TEXTS,
   },
   candidates({ desk, input }) {
-    const asked = editOf(input);
-    if (ATTRIBUTE.dedupId in asked.set && input.ids.length !== 1)
-      throw refusedAs(
+    const requestedEdit = parseEdit(input);
+    if (ATTRIBUTE.dedupId in requestedEdit.set && input.ids.length !== 1)
+      throw describedOptionError(
         'set',
         'one dedupId for a selection',
         'a dedupId for a single dead letter, named by its ID, or newDedupIds',
       );
     return candidatesOf(desk.records, ['open'], input, async (letter) => {
-      const before = await messageOf(desk.records, letter);
+      const before = await readEditedMessage(desk.records, letter);
       if (input.newDedupIds && !(await hasConflict(desk, letter, before)))
         return { class: 'no-conflict', isIncluded: false };
-      const own = input.newDedupIds ? withNewDedupId(asked, before) : asked;
-      const after = applyEdit(before, own);
-      const isFull = byteLength(JSON.stringify([...letter.edits, own])) > EDITS_BYTES;
-      const note = isFull ? `its edits would exceed ${EDITS_BYTES} bytes` : whyInvalid(after);
+      const letterEdit = input.newDedupIds ? withNewDedupId(requestedEdit, before) : requestedEdit;
+      const after = applyEdit(before, letterEdit);
+      const exceedsEditLimit = byteLength(JSON.stringify([...letter.edits, letterEdit])) > MAX_EDITS_BYTES;
+      const note = exceedsEditLimit
+        ? `its edits would exceed ${MAX_EDITS_BYTES} bytes`
+        : findValidationError(after);
       if (note !== undefined) return { class: 'invalid', isIncluded: false, note };
       const isIncluded = JSON.stringify(after.attributes) !== JSON.stringify(before.attributes);
       return { class: isIncluded ? 'edited' : 'unchanged', isIncluded };
     });
   },
   act: (run, item) =>
-    change(run, item, async (letter) => {
+    applyChange(run, item, async (letter) => {
       const { desk, plan, input } = run;
-      const asked = editOf(input);
-      const own = input.newDedupIds ? withNewDedupId(asked, await messageOf(desk.records, letter)) : asked;
-      return { edits: [...letter.edits, { plan, ...own }] };
+      const requestedEdit = parseEdit(input);
+      const letterEdit = input.newDedupIds
+        ? withNewDedupId(requestedEdit, await readEditedMessage(desk.records, letter))
+        : requestedEdit;
+      return { edits: [...letter.edits, { plan, ...letterEdit }] };
     }),
   afterwards: (input) => link('Retry them', 'dead-letters relaunch', selectionOf(input)),
 });
 
-type Asked = Readonly<{ set: readonly string[]; unset: readonly string[]; newDedupIds: boolean }>;
+type EditInput = Readonly<{ set: readonly string[]; unset: readonly string[]; newDedupIds: boolean }>;
 
-export function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
+export function parseEdit({ set, unset, newDedupIds }: EditInput): Omit<Edit, 'plan'> {
   if (set.length + unset.length === 0 && !newDedupIds)
-    throw refusedAs('The edit', 'empty', 'at least one of set, unset and newDedupIds');
+    throw describedOptionError('The edit', 'empty', 'at least one of set, unset and newDedupIds');
   const attributes = parameter.parseAttributes('set', set);
   const { dedupId, originPublishTime } = ATTRIBUTE;
   // A consumer needs these two attributes to recognize duplicates and outdated schedules.
   if (unset.includes(dedupId) || [...unset, ...Object.keys(attributes)].includes(originPublishTime))
-    throw refusedAs(
+    throw describedOptionError(
       'The edit',
       "a change to the message's identity",
       `an edit that neither removes ${dedupId} nor changes ${originPublishTime}`,
@@ -160,8 +164,8 @@ export function editOf({ set, unset, newDedupIds }: Asked): Omit<Edit, 'plan'> {
 /** Checks without the sequence number, because a stream that has passed the message would hide a dedupId conflict. */
 async function hasConflict(desk: Desk, { consumer }: DeadLetter, message: Message): Promise<boolean> {
   const attributes = without(message.attributes, SEQUENCE_ATTRIBUTES);
-  const receiver = desk.description.functions.find((one) => one.consumer === consumer);
-  return (await forecast(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
+  const receiver = desk.description.functions.find((candidate) => candidate.consumer === consumer);
+  return (await predictResend(desk, receiver, { ...message, attributes })).class === 'dedup-conflict';
 }
 
 /** Copies of one message get the same new dedupId, so that only one of them runs. */

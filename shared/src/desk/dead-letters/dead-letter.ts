@@ -7,11 +7,11 @@ import { hashOf } from '../../core/hash.ts';
 import type { Attributes, Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
 import { notFound } from '../core/desk.ts';
-import { keyAt, type Records, type Stored, type Write } from '../core/records.ts';
+import { timeSortKey, type Records, type Stored, type Write } from '../core/records.ts';
 import { partWrites, readMessage } from '../core/stored-messages.ts';
 
 /** `relaunched`: retried, with no confirmed result. `settled`: retried, and it did not return as the same dead letter. */
-export const STATES = ['open', 'relaunched', 'settled', 'discarded'] as const;
+export const DEAD_LETTER_STATES = ['open', 'relaunched', 'settled', 'discarded'] as const;
 
 export const STATE_LABELS = {
   open: 'open',
@@ -31,7 +31,7 @@ export type Edit = Readonly<{ plan: string; set: Attributes; unset: readonly str
 
 export type DeadLetter = Readonly<{
   id: string;
-  state: (typeof STATES)[number];
+  state: (typeof DEAD_LETTER_STATES)[number];
   consumer: string;
   source: string;
   reason: string;
@@ -54,10 +54,10 @@ export type DeadLetter = Readonly<{
   plan?: string;
 }>;
 
-export const ENDED_KEPT_MS = 90 * 86_400_000;
+export const CLOSED_RETENTION_MS = 90 * 86_400_000;
 
 /** Hexadecimal, because operators type these IDs, and one with a leading hyphen would read as an option. */
-const hexOf = (digits: number, ...parts: readonly string[]): string =>
+const hexHash = (digits: number, ...parts: readonly string[]): string =>
   Buffer.from(hashOf(...parts), 'base64url').toString('hex', 0, digits / 2);
 
 /**
@@ -68,51 +68,53 @@ export function deadLetterId(consumer: string, message: Message): string {
   const { attributes, orderingKey = '' } = message;
   const { dedupId, originPublishTime, sequence, sequenceKey, sequenceEpoch, delay, deliverAt } = ATTRIBUTE;
   const name = attributes[dedupId] || `${message.id}/${message.publishTime.getTime()}`;
-  const place = [originPublishTime, sequence, sequenceKey, sequenceEpoch].map((one) => attributes[one] ?? '');
+  const positionValues = [originPublishTime, sequence, sequenceKey, sequenceEpoch].map(
+    (attributeName) => attributes[attributeName] ?? '',
+  );
   const content = contentHash({ ...message, attributes: without(attributes, [delay, deliverAt]) });
-  return hexOf(24, consumer, name, orderingKey, content, ...place);
+  return hexHash(24, consumer, name, orderingKey, content, ...positionValues);
 }
 
 /**
  * Pub/Sub's dead-letter policy drops the original message ID. This derives a `dedupId` from the content, which a replay
  * can also compute from the original. Identical messages published in the same millisecond get the same ID.
  */
-export function nameByContent(consumer: string, message: Message): Message {
-  const named = (name: string): Message => ({
+export function withContentDedupId(consumer: string, message: Message): Message {
+  const withName = (name: string): Message => ({
     ...message,
     attributes: { ...message.attributes, [ATTRIBUTE.dedupId]: name },
   });
-  return named(`dead-letter/${deadLetterId(consumer, named(message.publishTime.toISOString()))}`);
+  return withName(`dead-letter/${deadLetterId(consumer, withName(message.publishTime.toISOString()))}`);
 }
 
 /** Removes the parts of an error that vary between messages: quoted values, and words that contain a digit. */
-export const patternOf = (error: string): string =>
+export const errorPatternOf = (error: string): string =>
   error
     .replaceAll(/"(?:[^"\\]|\\.)*"/g, '"…"')
     .replaceAll(/[\w#@-]+/g, (word) => (/[\d#@]/.test(word) ? '…' : word));
 
 /** The ID of a group begins with this, so that the groups of a consumer are one range of the index. */
-export const groupPrefixOf = (consumer: string): string => hexOf(6, consumer);
+export const groupPrefixOf = (consumer: string): string => hexHash(6, consumer);
 
-export const groupOf = (cause: Pick<DeadLetter, 'consumer' | 'source' | 'reason' | 'error'>): string =>
+export const groupIdOf = (cause: Pick<DeadLetter, 'consumer' | 'source' | 'reason' | 'error'>): string =>
   groupPrefixOf(cause.consumer) +
-  hexOf(10, cause.consumer, cause.source, cause.reason, patternOf(cause.error));
+  hexHash(10, cause.consumer, cause.source, cause.reason, errorPatternOf(cause.error));
 
 /** The dead letter's own record comes first. The parts of a large message expire with it. */
 export function deadLetterWrites(
   letter: DeadLetter,
-  over: string,
+  expectedVersion: string,
   nowMs: number,
 ): readonly [Write, ...Write[]] {
   const { id, state, group, key, lastSeenMs } = letter;
-  const expiresAtMs = state === 'settled' || state === 'discarded' ? nowMs + ENDED_KEPT_MS : undefined;
+  const expiresAtMs = state === 'settled' || state === 'discarded' ? nowMs + CLOSED_RETENTION_MS : undefined;
   const keys = {
-    byTime: keyAt(`${state}/`, lastSeenMs, id),
-    byGroup: keyAt(`${state}/${group}/`, lastSeenMs, id),
-    byKey: key === undefined ? undefined : keyAt(`${state}/${hashOf(key)}/`, lastSeenMs, id),
+    byTime: timeSortKey(`${state}/`, lastSeenMs, id),
+    byGroup: timeSortKey(`${state}/${group}/`, lastSeenMs, id),
+    byKey: key === undefined ? undefined : timeSortKey(`${state}/${hashOf(key)}/`, lastSeenMs, id),
   };
   return [
-    { collection: 'dead-letters', id, over, value: letter, keys, expiresAtMs },
+    { collection: 'dead-letters', id, over: expectedVersion, value: letter, keys, expiresAtMs },
     ...partWrites('dead-letters', letter.parts, expiresAtMs),
   ];
 }
@@ -135,11 +137,15 @@ export const applyEdit = (message: Message, { set, unset }: Omit<Edit, 'plan'>):
   attributes: { ...without(message.attributes, unset), ...set },
 });
 
-export const originalOf = (records: Records, { id, parts }: DeadLetter): Promise<Message> =>
+export const readOriginalMessage = (records: Records, { id, parts }: DeadLetter): Promise<Message> =>
   readMessage(records, 'dead-letters', [id, ...parts]);
 
-export const messageOf = async (records: Records, letter: DeadLetter): Promise<Message> =>
-  letter.edits.reduce(applyEdit, await originalOf(records, letter));
+export const readEditedMessage = async (records: Records, letter: DeadLetter): Promise<Message> =>
+  letter.edits.reduce(applyEdit, await readOriginalMessage(records, letter));
 
-export const summaryOf = ({ edits: _edits, parts: _parts, copies: _copies, ...summary }: DeadLetter) =>
-  summary;
+export const summarizeDeadLetter = ({
+  edits: _edits,
+  parts: _parts,
+  copies: _copies,
+  ...summary
+}: DeadLetter) => summary;

@@ -5,71 +5,72 @@
  * consumer. With very many groups, most queries find a group beyond the current page. Splitting therefore has a budget,
  * after which the scan steps from one group to the next.
  */
-import { LAST } from '../../core/shards.ts';
+import { MAX_CODE_POINT } from '../../core/shards.ts';
 import type { Records } from '../core/records.ts';
 import { type DeadLetter, groupPrefixOf } from './dead-letter.ts';
 
 /** Of group IDs: `from` inclusive, `to` exclusive. */
-type Span = Readonly<{ from: string; to: string }>;
-type Asked = Readonly<{
+type GroupIdRange = Readonly<{ from: string; to: string }>;
+type GroupQuery = Readonly<{
   state: DeadLetter['state'];
   consumer: string | undefined;
   after: string | undefined;
 }>;
 
 /** Enough to find 25 groups, and with the rest of a page within 300 reads. */
-const MOST_SPLIT_QUERIES = 56;
+const MAX_SPLIT_QUERIES = 56;
 
-const behind = (group: string): string => `${group}/${LAST}`;
+const keyAfterGroup = (group: string): string => `${group}/${MAX_CODE_POINT}`;
 
 /** The oldest dead letter of each of the first `limit` groups, in the order of their IDs. */
 export async function findGroups(
   records: Records,
-  { state, consumer, after = '' }: Asked,
+  { state, consumer, after = '' }: GroupQuery,
   limit: number,
 ): Promise<readonly DeadLetter[]> {
   const prefix = consumer === undefined ? '' : groupPrefixOf(consumer);
-  const end = prefix + LAST;
-  const firstIn = async ({ from, to }: Span): Promise<DeadLetter | undefined> => {
+  const end = prefix + MAX_CODE_POINT;
+  const readFirstInRange = async ({ from, to }: GroupIdRange): Promise<DeadLetter | undefined> => {
     const query = { index: 'byGroup', from: `${state}/${from}`, to: `${state}/${to}`, limit: 1 } as const;
     return (await records.list<DeadLetter>('dead-letters', query)).items[0]?.value;
   };
-  const firsts: DeadLetter[] = [];
-  const scan = async (span: Span): Promise<readonly Span[]> => {
-    const first = await firstIn(span);
+  const oldestPerGroup: DeadLetter[] = [];
+  const scan = async (span: GroupIdRange): Promise<readonly GroupIdRange[]> => {
+    const first = await readFirstInRange(span);
     if (first === undefined) return [];
-    firsts.push(first);
-    return splitRest(first, span.to);
+    oldestPerGroup.push(first);
+    return splitRemainingRange(first, span.to);
   };
-  let spans: readonly Span[] = [{ from: after > prefix ? behind(after) : prefix, to: end }];
-  for (let queries = 1; spans.length > 0 && queries <= MOST_SPLIT_QUERIES; queries += spans.length) {
-    const rests = (await Promise.all(spans.map(scan))).flat();
-    firsts.sort((one, other) => (one.group < other.group ? -1 : 1));
-    const last = firsts[limit - 1]?.group ?? LAST;
-    spans = rests.filter(({ from }) => from < last);
+  let spans: readonly GroupIdRange[] = [{ from: after > prefix ? keyAfterGroup(after) : prefix, to: end }];
+  for (let queries = 1; spans.length > 0 && queries <= MAX_SPLIT_QUERIES; queries += spans.length) {
+    const remainingSpans = (await Promise.all(spans.map(scan))).flat();
+    oldestPerGroup.sort((a, b) => (a.group < b.group ? -1 : 1));
+    const last = oldestPerGroup[limit - 1]?.group ?? MAX_CODE_POINT;
+    spans = remainingSpans.filter(({ from }) => from < last);
   }
 
   let from = spans[0]?.from ?? end;
-  const page = firsts.filter(({ group }) => group < from).slice(0, limit);
+  const page = oldestPerGroup.filter(({ group }) => group < from).slice(0, limit);
   while (from < end && page.length < limit) {
-    const next = await firstIn({ from, to: end });
+    const next = await readFirstInRange({ from, to: end });
     if (next === undefined) break;
     page.push(next);
-    from = behind(next.group);
+    from = keyAfterGroup(next.group);
   }
   return page;
 }
 
 /** Splits at the end of the consumer's groups where the range reaches beyond them, and otherwise in the middle. */
-function splitRest({ group, consumer }: DeadLetter, to: string): readonly Span[] {
+function splitRemainingRange({ group, consumer }: DeadLetter, to: string): readonly GroupIdRange[] {
   const prefix = groupPrefixOf(consumer);
-  const numberOf = (id: string): bigint => BigInt(`0x${id.replace(LAST, '').padEnd(group.length, 'f')}`);
+  const numberOf = (id: string): bigint =>
+    BigInt(`0x${id.replace(MAX_CODE_POINT, '').padEnd(group.length, 'f')}`);
   const middle = ((numberOf(group) + numberOf(to)) / 2n).toString(16).padStart(group.length, '0');
-  const [from, cut] = [behind(group), to.startsWith(prefix) ? middle : prefix + LAST];
-  return from < cut && cut < to
+  const [from, splitPoint] = [keyAfterGroup(group), to.startsWith(prefix) ? middle : prefix + MAX_CODE_POINT];
+  return from < splitPoint && splitPoint < to
     ? [
-        { from, to: cut },
-        { from: cut, to },
+        { from, to: splitPoint },
+        { from: splitPoint, to },
       ]
     : [{ from, to }];
 }

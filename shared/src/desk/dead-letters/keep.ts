@@ -5,7 +5,7 @@
  * flood waits in the subscription.
  */
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
-import { cutText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/cut-text.ts';
 import { WHOLE_MESSAGE } from '../../dead-letter/dead-lettering.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import type { Handler } from '../../core/handler.ts';
@@ -15,23 +15,23 @@ import { ack } from '../../core/outcome.ts';
 import { decodeMessage } from '../../core/stored-message.ts';
 import { parseTimestamp } from '../../core/timestamp.ts';
 import type { Desk } from '../core/desk.ts';
-import { keepReceipt, probeKeyOf } from './probe-message.ts';
-import { selectedBy } from './policies.ts';
-import { asRepeatable } from './resend.ts';
+import { storeProbeReceipt, probeKeyOf } from './probe-message.ts';
+import { readSelectedValue } from './policies.ts';
+import { withIdentityAttributes } from './resend.ts';
 import { storeParts } from '../core/stored-messages.ts';
 import {
   type DeadLetter,
   deadLetterId,
   deadLetterWrites,
-  ENDED_KEPT_MS,
+  CLOSED_RETENTION_MS,
   findDeadLetter,
-  groupOf,
-  nameByContent,
+  groupIdOf,
+  withContentDedupId,
 } from './dead-letter.ts';
 
 /** What a subscription's dead-letter policy adds: https://cloud.google.com/pubsub/docs/dead-letter-topics */
-const OF_PUBSUB = 'CloudPubSubDeadLetterSource';
-const OF_THE_TOOLKIT = [
+const PUBSUB_ATTRIBUTE_PREFIX = 'CloudPubSubDeadLetterSource';
+const TOOLKIT_ATTRIBUTES = [
   ATTRIBUTE.deadLetterReason,
   ATTRIBUTE.deadLetterError,
   ATTRIBUTE.deadLetterConsumer,
@@ -39,7 +39,7 @@ const OF_THE_TOOLKIT = [
   // A retried message starts with a fresh attempt count.
   ATTRIBUTE.retryAttempt,
 ];
-const COPIES = 10;
+const MAX_TRACKED_COPIES = 10;
 
 /**
  * Returns a handler that stores the messages of a dead-letter subscription. A dead letter that names no consumer is
@@ -50,37 +50,38 @@ const COPIES = 10;
  * const endpoint = httpEndpoint(keepDeadLetters(desk), { consumer: 'billing', handlerTimeout: '60s' });
  */
 export function keepDeadLetters(desk: Desk): Handler {
-  is.holding({ records: is.isObject })('desk', desk);
+  is.withProperties({ records: is.isObject })('desk', desk);
   const { records, clock } = desk;
   return async (delivered, context) => {
     const nowMs = clock.now();
-    const copy = `${delivered.id}/${delivered.publishTime.getTime()}`;
-    const message = asRepeatable(unwrap(delivered), `dead-letter/${copy}`);
+    const copyId = `${delivered.id}/${delivered.publishTime.getTime()}`;
+    const message = withIdentityAttributes(unwrap(delivered), `dead-letter/${copyId}`);
     const cause = causeOf(desk, delivered.attributes, context.consumer);
     const probe = probeKeyOf(message);
-    if (probe !== undefined) return keepReceipt(desk, probe, cause).then(() => ack());
+    if (probe !== undefined) return storeProbeReceipt(desk, probe, cause).then(() => ack());
     const receiver = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
-    const latestKey = selectedBy(receiver, 'LATEST_KEY', message);
-    const arrival = { ...cause, group: groupOf(cause), state: 'open', lastSeenMs: nowMs } as const;
-    const isByPolicy = `${OF_PUBSUB}TopicPublishTime` in delivered.attributes;
-    const isUnnamed = isByPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copy}`;
-    const named = isUnnamed ? nameByContent(cause.consumer, message) : message;
-    let { id, known } = await createOrFind(records, named, arrival, copy, latestKey);
+    const latestKey = readSelectedValue(receiver, 'LATEST_KEY', message);
+    const arrival = { ...cause, group: groupIdOf(cause), state: 'open', lastSeenMs: nowMs } as const;
+    const isFromDeadLetterPolicy = `${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime` in delivered.attributes;
+    const hasGeneratedDedupId =
+      isFromDeadLetterPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copyId}`;
+    const identified = hasGeneratedDedupId ? withContentDedupId(cause.consumer, message) : message;
+    let { id, known } = await createOrFind(records, identified, arrival, copyId, latestKey);
     // An identical message already has this ID. This may be a different message, so it keeps its own delivery's ID.
-    if (isUnnamed && known?.value.copies.includes(copy) === false)
-      ({ id, known } = await createOrFind(records, message, arrival, copy, latestKey));
+    if (hasGeneratedDedupId && known?.value.copies.includes(copyId) === false)
+      ({ id, known } = await createOrFind(records, message, arrival, copyId, latestKey));
     if (known !== undefined) {
       const { attempts, copies } = known.value;
-      if (copies.includes(copy)) return ack('duplicate');
+      if (copies.includes(copyId)) return ack('duplicate');
       // A stream counts an expired message as done. The dry run must know that, even if an earlier failure arrives late.
       const hasExpired = known.value.state === 'open' && known.value.reason === 'EXPIRED';
-      const again = {
+      const updated = {
         ...known.value,
         ...(hasExpired ? { lastSeenMs: nowMs } : arrival),
         attempts: attempts + 1,
-        copies: [...copies, copy].slice(-COPIES),
+        copies: [...copies, copyId].slice(-MAX_TRACKED_COPIES),
       };
-      if (!(await records.commit(deadLetterWrites(again, known.version, nowMs))))
+      if (!(await records.commit(deadLetterWrites(updated, known.version, nowMs))))
         throw storeUnavailable(`Another process changed dead letter ${id}.`);
     }
     const fields = { deadLetter: id, deadLetterConsumer: cause.consumer, deadLetterReason: cause.reason };
@@ -99,17 +100,17 @@ async function createOrFind(
   records: Desk['records'],
   message: Message,
   arrival: Arrival,
-  copy: string,
+  copyId: string,
   latestKey: string | undefined,
 ) {
   const { consumer, lastSeenMs: nowMs } = arrival;
   const id = deadLetterId(consumer, message);
-  const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + ENDED_KEPT_MS } as const;
+  const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_RETENTION_MS } as const;
   const { bytes, parts } = await storeParts(records, owner, message);
   const content = { id, key: latestKey ?? keyOf(message), dataBytes: message.data.length, parts, edits: [] };
-  const fresh: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copy] };
-  const [own, ...ofParts] = deadLetterWrites(fresh, 'absent', nowMs);
-  if (await records.commit([{ ...own, bytes }, ...ofParts])) return { id, known: undefined };
+  const newLetter: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copyId] };
+  const [mainWrite, ...partWrites] = deadLetterWrites(newLetter, 'absent', nowMs);
+  if (await records.commit([{ ...mainWrite, bytes }, ...partWrites])) return { id, known: undefined };
   const known = await findDeadLetter(records, id);
   if (known === undefined) throw storeUnavailable(`Could not store dead letter ${id}.`);
   return { id, known };
@@ -117,18 +118,18 @@ async function createOrFind(
 
 /** Reconstructs the message that the consumer originally received, as far as possible. */
 function unwrap(delivered: Message): Message {
-  const message = decodeWhole(delivered) ?? delivered;
+  const message = decodeEmbeddedMessage(delivered) ?? delivered;
   const { attributes } = message;
-  const added = Object.keys(attributes).filter((name) => name.startsWith(OF_PUBSUB));
-  const publishedMs = parseTimestamp(attributes[`${OF_PUBSUB}TopicPublishTime`] ?? '');
+  const pubsubAttributes = Object.keys(attributes).filter((name) => name.startsWith(PUBSUB_ATTRIBUTE_PREFIX));
+  const publishedMs = parseTimestamp(attributes[`${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime`] ?? '');
   return {
     ...message,
-    attributes: without(attributes, [...OF_THE_TOOLKIT, ...added]),
+    attributes: without(attributes, [...TOOLKIT_ATTRIBUTES, ...pubsubAttributes]),
     ...(publishedMs !== undefined && { publishTime: new Date(publishedMs) }),
   };
 }
 
-function decodeWhole({ attributes, data }: Message): Message | undefined {
+function decodeEmbeddedMessage({ attributes, data }: Message): Message | undefined {
   if (attributes[ATTRIBUTE.deadLetterEncoding] !== WHOLE_MESSAGE) return undefined;
   try {
     const message = decodeMessage(data);
@@ -142,33 +143,38 @@ function decodeWhole({ attributes, data }: Message): Message | undefined {
   }
 }
 
-function causeOf({ description }: Desk, attributes: Attributes, standard: string) {
-  const subscription = attributes[`${OF_PUBSUB}Subscription`];
-  const named = description.functions.find(({ source }) => source.endsWith(`/${subscription}`));
-  const claimed = attributes[ATTRIBUTE.deadLetterConsumer] || (named?.consumer ?? standard);
-  const functionOf = (name: string) => description.functions.find((one) => one.consumer === name);
-  const [own, other] = [functionOf(standard), functionOf(claimed)];
+function causeOf({ description }: Desk, attributes: Attributes, defaultConsumer: string) {
+  const subscription = attributes[`${PUBSUB_ATTRIBUTE_PREFIX}Subscription`];
+  const bySubscription = description.functions.find(({ source }) => source.endsWith(`/${subscription}`));
+  const claimedConsumer =
+    attributes[ATTRIBUTE.deadLetterConsumer] || (bySubscription?.consumer ?? defaultConsumer);
+  const findConsumer = (name: string) =>
+    description.functions.find((candidate) => candidate.consumer === name);
+  const [defaultConfig, claimedConfig] = [findConsumer(defaultConsumer), findConsumer(claimedConsumer)];
   // Pub/Sub forwards a publisher's attributes. A forged attribute must not direct a retry to another topic's consumer.
-  const consumer = own && other && own.deadLetterTopic !== other.deadLetterTopic ? standard : claimed;
-  const described = functionOf(consumer);
+  const consumer =
+    defaultConfig && claimedConfig && defaultConfig.deadLetterTopic !== claimedConfig.deadLetterTopic
+      ? defaultConsumer
+      : claimedConsumer;
+  const consumerConfig = findConsumer(consumer);
   const [reason, error] =
     subscription === undefined
       ? ['UNKNOWN', '']
       : ['MAX_DELIVERY_ATTEMPTS', 'the subscription gave the message up; the log of its function says why'];
   return {
-    consumer: cut(consumer),
-    source: cut(attributes[ATTRIBUTE.deadLetterSource] ?? described?.source ?? subscription ?? ''),
-    reason: cut(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
-    error: cut(attributes[ATTRIBUTE.deadLetterError] ?? error),
+    consumer: truncate(consumer),
+    source: truncate(attributes[ATTRIBUTE.deadLetterSource] ?? consumerConfig?.source ?? subscription ?? ''),
+    reason: truncate(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
+    error: truncate(attributes[ATTRIBUTE.deadLetterError] ?? error),
     ...(subscription !== undefined &&
-      described && { hasReturned: !described.source.endsWith(`/${subscription}`) }),
+      consumerConfig && { hasReturned: !consumerConfig.source.endsWith(`/${subscription}`) }),
   };
 }
 
 function keyOf({ attributes }: Message): string | undefined {
   const key =
     attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? attributes[ATTRIBUTE.dedupId];
-  return key && cut(key);
+  return key && truncate(key);
 }
 
-const cut = (text: string): string => cutText(text, LIMITS.attributeValueBytes);
+const truncate = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);

@@ -1,43 +1,46 @@
 /** The read-only actions for dead letters: groups, lists and downloads. */
 import { type Action, action } from '../core/action.ts';
-import { notPossible } from '../core/desk.ts';
+import { notPossibleError } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
 import { rangeOf, type Records } from '../core/records.ts';
-import { link, links, nextPage, onThisPage, type Values } from '../core/view.ts';
+import { link, links, nextPage, pageQualifier, type Values } from '../core/view.ts';
 import {
   type DeadLetter,
   groupPrefixOf,
-  messageOf,
-  originalOf,
-  patternOf,
+  readEditedMessage,
+  readOriginalMessage,
+  errorPatternOf,
   readDeadLetter,
   STATE_LABELS,
-  STATES,
-  summaryOf,
+  DEAD_LETTER_STATES,
+  summarizeDeadLetter,
 } from './dead-letter.ts';
 import { findGroups } from './find-groups.ts';
-import { redactor } from './redact.ts';
-import { FILTER, ID, pageOf, select, SELECTION } from './selection.ts';
+import { createRedactor } from './redact.ts';
+import { DEAD_LETTER_FILTER, DEAD_LETTER_ID, readDeadLetterPage, select, SELECTION } from './selection.ts';
 import { show } from './show.ts';
 
-const STATE = parameter.withDefault(parameter.choice('their state', STATES), 'open');
+const STATE_PARAMETER = parameter.withDefault(parameter.choice('their state', DEAD_LETTER_STATES), 'open');
 
 /** Firestore bills one read per 1,000 counted documents, so counting a group costs at most 10 reads. */
-const MOST_COUNTED = 10_000;
-const GROUPS = 20;
-const GROWING_MS = 5 * 60_000;
+const MAX_COUNTED = 10_000;
+const GROUPS_PER_PAGE = 20;
+const GROWTH_WINDOW_MS = 5 * 60_000;
 
-export async function countOpen(records: Records, consumer?: string): Promise<number | `${number}+`> {
+export async function countOpenDeadLetters(
+  records: Records,
+  consumer?: string,
+): Promise<number | `${number}+`> {
   const count = await records.count(
     'dead-letters',
     rangeOf('byGroup', `open/${consumer === undefined ? '' : groupPrefixOf(consumer)}`),
-    MOST_COUNTED,
+    MAX_COUNTED,
   );
-  return count === MOST_COUNTED ? `${MOST_COUNTED}+` : count;
+  return count === MAX_COUNTED ? `${MAX_COUNTED}+` : count;
 }
 
 const countText = (count: number): string =>
-  `${count.toLocaleString('en')}${count === MOST_COUNTED ? '+' : ''}`;
+  `${count.toLocaleString('en')}${count === MAX_COUNTED ? '+' : ''}`;
 
 const groups = action({
   name: 'dead-letters groups',
@@ -45,37 +48,46 @@ const groups = action({
   summary: 'Lists messages that failed permanently, grouped by consumer and error.',
   role: 'viewer',
   isInMenu: true,
-  parameters: { consumer: FILTER.consumer, state: STATE, pageToken: parameter.PAGE.pageToken },
+  parameters: {
+    consumer: DEAD_LETTER_FILTER.consumer,
+    state: STATE_PARAMETER,
+    pageToken: parameter.PAGINATION.pageToken,
+  },
   async run({ records, clock }, { consumer, state, pageToken: after }) {
-    const firsts = await findGroups(records, { state, consumer, after }, GROUPS + 1);
-    const found = await Promise.all(
-      firsts.slice(0, GROUPS).map((first) => groupFrom(records, first, clock.now())),
+    const oldestPerGroup = await findGroups(records, { state, consumer, after }, GROUPS_PER_PAGE + 1);
+    const groupSummaries = await Promise.all(
+      oldestPerGroup.slice(0, GROUPS_PER_PAGE).map((first) => summarizeGroup(records, first, clock.now())),
     );
     return {
-      groups: found.toSorted((one, other) => other.count - one.count),
-      nextPageToken: firsts.length > GROUPS ? found.at(-1)?.group : undefined,
+      groups: groupSummaries.toSorted((entry, other) => other.count - entry.count),
+      nextPageToken: oldestPerGroup.length > GROUPS_PER_PAGE ? groupSummaries.at(-1)?.group : undefined,
     };
   },
-  view: ({ groups: found, nextPageToken }, input) => [
+  view: ({ groups: groupSummaries, nextPageToken }, input) => [
     {
       kind: 'table',
       title: `Groups of ${STATE_LABELS[input.state]} dead letters`,
       columns: ['Reason', 'Latest error', 'Count', 'Consumer', 'Newest', 'Group'],
-      rows: found.map((one) => [
-        link(one.reason, 'dead-letters list', { group: one.group, state: input.state }),
-        one.latestError,
-        one.isGrowing ? { text: `${countText(one.count)}, growing`, tone: 'warning' } : countText(one.count),
-        one.consumer,
-        new Date(one.newestMs),
-        one.group,
+      rows: groupSummaries.map((entry) => [
+        link(entry.reason, 'dead-letters list', { group: entry.group, state: input.state }),
+        entry.latestError,
+        entry.isGrowing
+          ? { text: `${countText(entry.count)}, growing`, tone: 'warning' }
+          : countText(entry.count),
+        entry.consumer,
+        new Date(entry.newestMs),
+        entry.group,
       ]),
       empty: `There are no ${STATE_LABELS[input.state]} dead letters.`,
     },
     nextPage('dead-letters groups', input, nextPageToken),
     links(
-      found[0] &&
-        link('Open the largest group', 'dead-letters list', { group: found[0].group, state: input.state }),
-      ...STATES.map(
+      groupSummaries[0] &&
+        link('Open the largest group', 'dead-letters list', {
+          group: groupSummaries[0].group,
+          state: input.state,
+        }),
+      ...DEAD_LETTER_STATES.map(
         (state) =>
           state !== input.state && link(`Show ${STATE_LABELS[state]}`, 'dead-letters groups', { state }),
       ),
@@ -83,21 +95,21 @@ const groups = action({
   ],
 });
 
-async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
+async function summarizeGroup(records: Records, first: DeadLetter, nowMs: number) {
   const { group, consumer, source, reason, lastSeenMs: oldestMs } = first;
   const range = rangeOf('byGroup', `${first.state}/${group}/`);
   const [count, { items }] = await Promise.all([
-    records.count('dead-letters', range, MOST_COUNTED),
+    records.count('dead-letters', range, MAX_COUNTED),
     records.list<DeadLetter>('dead-letters', { ...range, limit: 1, isDescending: true }),
   ]);
   const newestMs = items[0]?.value.lastSeenMs ?? oldestMs;
-  const isGrowing = first.state === 'open' && count > 1 && nowMs - newestMs < GROWING_MS;
+  const isGrowing = first.state === 'open' && count > 1 && nowMs - newestMs < GROWTH_WINDOW_MS;
   return {
     group,
     consumer,
     source,
     reason,
-    error: patternOf(first.error),
+    error: errorPatternOf(first.error),
     latestError: (items[0]?.value ?? first).error,
     count,
     oldestMs,
@@ -106,17 +118,17 @@ async function groupFrom(records: Records, first: DeadLetter, nowMs: number) {
   };
 }
 
-const changesOf = (state: DeadLetter['state'], what: string, input: Values) =>
+const deadLetterActionLinks = (state: DeadLetter['state'], label: string, input: Values) =>
   state === 'open'
     ? [
-        link(`Retry ${what}`, 'dead-letters relaunch', input),
-        link(`Edit ${what}`, 'dead-letters edit', input),
-        link(`Discard ${what}`, 'dead-letters discard', input),
+        link(`Retry ${label}`, 'dead-letters relaunch', input),
+        link(`Edit ${label}`, 'dead-letters edit', input),
+        link(`Discard ${label}`, 'dead-letters discard', input),
       ]
     : [
-        link(`Restore ${what}`, 'dead-letters restore', { ...input, state }),
+        link(`Restore ${label}`, 'dead-letters restore', { ...input, state }),
         ...(state === 'relaunched'
-          ? [link(`Discard ${what}`, 'dead-letters discard', { ...input, state })]
+          ? [link(`Discard ${label}`, 'dead-letters discard', { ...input, state })]
           : []),
       ];
 
@@ -125,11 +137,11 @@ const list = action({
   title: 'Dead letter list',
   summary: 'Lists dead letters, newest first. With a consumer filter, they are listed group by group.',
   role: 'viewer',
-  parameters: { ...FILTER, state: STATE, ...parameter.PAGE },
+  parameters: { ...DEAD_LETTER_FILTER, state: STATE_PARAMETER, ...parameter.PAGINATION },
   async run({ records }, input) {
     const page = { limit: input.pageSize, after: input.pageToken, isDescending: true };
-    const { items, next } = await pageOf(records, input.state, input, page);
-    return { deadLetters: items.map(({ value }) => summaryOf(value)), nextPageToken: next };
+    const { items, next } = await readDeadLetterPage(records, input.state, input, page);
+    return { deadLetters: items.map(({ value }) => summarizeDeadLetter(value)), nextPageToken: next };
   },
   view({ deadLetters, nextPageToken }, input) {
     const { state, pageSize: _size, pageToken: _token, ...filter } = input;
@@ -137,7 +149,7 @@ const list = action({
     return [
       isSelection &&
         links(
-          ...changesOf(state, 'all', filter),
+          ...deadLetterActionLinks(state, 'all', filter),
           link('Export all', 'dead-letters export', { ...filter, state }),
         ),
       {
@@ -153,11 +165,11 @@ const list = action({
           attempts,
           `${reason}: ${error}`,
         ]),
-        empty: `No ${STATE_LABELS[state]} dead letter${onThisPage(input.pageToken, nextPageToken)} matches the filter.`,
+        empty: `No ${STATE_LABELS[state]} dead letter${pageQualifier(input.pageToken, nextPageToken)} matches the filter.`,
         select: {
           parameter: 'ids',
           values: deadLetters.map(({ id }) => id),
-          calls: changesOf(state, 'the selected', {}),
+          calls: deadLetterActionLinks(state, 'the selected', {}),
         },
       },
       nextPage('dead-letters list', input, nextPageToken),
@@ -171,9 +183,9 @@ const data = action({
   summary: 'Downloads the data of a dead letter, byte for byte.',
   role: 'reader',
   operand: 'id',
-  parameters: { id: ID },
+  parameters: { id: DEAD_LETTER_ID },
   async run({ records }, { id }) {
-    const message = await originalOf(records, (await readDeadLetter(records, id)).value);
+    const message = await readOriginalMessage(records, (await readDeadLetter(records, id)).value);
     return { name: `${id}.bin`, bytes: message.data };
   },
   view: () => [],
@@ -181,7 +193,7 @@ const data = action({
 });
 
 /** Below Cloud Run's 32 MiB response limit: https://cloud.google.com/run/quotas */
-const EXPORT_BYTES = 30_000_000;
+const MAX_EXPORT_BYTES = 30_000_000;
 
 const exportAll = action({
   name: 'dead-letters export',
@@ -191,16 +203,16 @@ const exportAll = action({
   operand: 'ids',
   parameters: {
     ...SELECTION,
-    state: STATE,
+    state: STATE_PARAMETER,
     redact: parameter.flag('replace strings with pseudonyms and numbers with 0, but keep field names'),
   },
   async run({ records }, input) {
-    const redact = input.redact ? redactor() : undefined;
+    const redact = input.redact ? createRedactor() : undefined;
     const lines: Buffer[] = [];
     let size = 0;
     for await (const page of select(records, [input.state], input)) {
       for (const { value } of page) {
-        const stored = await messageOf(records, value);
+        const stored = await readEditedMessage(records, value);
         const {
           id: messageId,
           data: bytes,
@@ -210,11 +222,16 @@ const exportAll = action({
         } = redact?.(stored) ?? stored;
         const message = { data: bytes.toString('base64'), attributes, orderingKey, messageId, publishTime };
         // An error may quote the message.
-        const summary = { ...summaryOf(value), ...(redact && { key: undefined, error: undefined }) };
+        const summary = {
+          ...summarizeDeadLetter(value),
+          ...(redact && { key: undefined, error: undefined }),
+        };
         const line = Buffer.from(`${JSON.stringify({ ...summary, message })}\n`);
         size += line.length;
-        if (size > EXPORT_BYTES)
-          throw notPossible(`An export is limited to ${EXPORT_BYTES} bytes. Select fewer dead letters.`);
+        if (size > MAX_EXPORT_BYTES)
+          throw notPossibleError(
+            `An export is limited to ${MAX_EXPORT_BYTES} bytes. Select fewer dead letters.`,
+          );
         lines.push(line);
       }
     }
@@ -224,4 +241,4 @@ const exportAll = action({
   download: (file) => file,
 });
 
-export const DEAD_LETTER_LISTS: readonly Action[] = [groups, list, show, data, exportAll];
+export const DEAD_LETTER_PAGES: readonly Action[] = [groups, list, show, data, exportAll];

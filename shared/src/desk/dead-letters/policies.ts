@@ -4,7 +4,7 @@ import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.
 import { PermanentError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
-import { arrivalOf, OWN_TIMING, positionRangeOf } from '../../policies/debounce/arrival.ts';
+import { arrivalOf, TIMING_ATTRIBUTES, positionRangeOf } from '../../policies/debounce/arrival.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { parseVersion } from '../../policies/latest/version.ts';
 import { parseSelector, readSelector } from '../../policies/selector.ts';
@@ -12,7 +12,7 @@ import type { Desk } from '../core/desk.ts';
 import { compileSelectors, type Selectors } from '../../policies/select.ts';
 import { annotate, outgoing } from '../../publish/annotate.ts';
 import { debounceTimeAttribute, positionOf } from '../../publish/position.ts';
-import { isOvertaken, isSuperseded, startedRef } from '../../schedules/burst.ts';
+import { isOvertaken, isSuperseded, startedBurstRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { DescribedFunction } from '../core/description.ts';
 
@@ -29,19 +29,19 @@ function selectorsOf({ environment }: DescribedFunction): Selectors {
 /**
  * Adds the values that the consumer's selectors find. `failure` is set if they would dead-letter the message.
  *
- * The return topic skips the delay and schedule selectors, so a message that has not passed them (`isUnselected`) must
+ * The return topic skips the delay and schedule selectors, so a message that has not passed them (`hasSkippedSelectors`) must
  * carry their values. Otherwise it would be delivered early.
  */
-export function withSelected(
+export function applySelectors(
   receiver: Receiver,
   message: Message,
-  isUnselected: boolean,
+  hasSkippedSelectors: boolean,
 ): Readonly<{ message: Message; failure?: string }> {
   const selectors = receiver === undefined ? {} : selectorsOf(receiver);
   if (Object.keys(selectors).length === 0) return { message };
   const onMissing = receiver?.environment['SELECT_ON_MISSING'] === 'continue' ? 'continue' : 'deadLetter';
   try {
-    return { message: compileSelectors(selectors, { onMissing })(message, !isUnselected) };
+    return { message: compileSelectors(selectors, { onMissing })(message, !hasSkippedSelectors) };
   } catch (error) {
     if (error instanceof PermanentError) return { message, failure: error.message };
     throw error;
@@ -49,7 +49,7 @@ export function withSelected(
 }
 
 /** Returns undefined if the consumer has no such selector, or if the message has no such value. */
-export function selectedBy(
+export function readSelectedValue(
   receiver: Receiver,
   variable: 'LATEST_KEY' | 'LATEST_VERSION' | 'DEBOUNCE_KEY',
   message: Message,
@@ -65,32 +65,33 @@ export function selectedBy(
 }
 
 /** Returns undefined unless a consumer with newest wins would drop or dead-letter the message. */
-export async function checkVersion(desk: Desk, receiver: DescribedFunction, message: Message) {
+export async function predictNewestWins(desk: Desk, receiver: DescribedFunction, message: Message) {
   // A cancel ends at the delay stage, so it needs no version.
   if (!receiver.environment['LATEST_VERSION'] || ATTRIBUTE.cancel in message.attributes) return undefined;
-  const key = selectedBy(receiver, 'LATEST_KEY', message);
-  const own = parseVersion(selectedBy(receiver, 'LATEST_VERSION', message) ?? '');
-  if (key === undefined || own === undefined)
+  const key = readSelectedValue(receiver, 'LATEST_KEY', message);
+  const messageVersion = parseVersion(readSelectedValue(receiver, 'LATEST_VERSION', message) ?? '');
+  if (key === undefined || messageVersion === undefined)
     return { class: 'fails-again', note: 'its newest-wins key or version is missing or invalid' } as const;
-  const found = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
-  if (found === undefined || found.ageMs >= found.record.retentionMs) return undefined;
-  const newest = parseVersion(found.record.version);
-  if (newest?.kind !== own.kind || newest.value <= own.value) return undefined;
+  const stored = await desk.storesOf(receiver).latest?.read(latestRecordId(receiver.consumer, key));
+  if (stored === undefined || stored.ageMs >= stored.record.retentionMs) return undefined;
+  const newest = parseVersion(stored.record.version);
+  if (newest?.kind !== messageVersion.kind || newest.value <= messageVersion.value) return undefined;
   return { class: 'replaced', note: 'a newer version has started' } as const;
 }
 
 /** Returns undefined unless a consumer with debounce would drop or dead-letter the message. */
-export async function checkBurst(desk: Desk, receiver: DescribedFunction, message: Message) {
+export async function predictDebounce(desk: Desk, receiver: DescribedFunction, message: Message) {
   if (!receiver.environment['DEBOUNCE_KEY']) return undefined;
-  const timing = OWN_TIMING.find((name) => name in message.attributes);
-  if (timing) return { class: 'fails-again', note: `debounce accepts no ${timing}: unset it` } as const;
-  const key = selectedBy(receiver, 'DEBOUNCE_KEY', message);
+  const timingAttribute = TIMING_ATTRIBUTES.find((name) => name in message.attributes);
+  if (timingAttribute)
+    return { class: 'fails-again', note: `debounce accepts no ${timingAttribute}: unset it` } as const;
+  const key = readSelectedValue(receiver, 'DEBOUNCE_KEY', message);
   if (key === undefined) return { class: 'fails-again', note: 'its debounce key is missing' } as const;
-  if (key === selectedBy(receiver, 'LATEST_KEY', message)) return undefined;
+  if (key === readSelectedValue(receiver, 'LATEST_KEY', message)) return undefined;
   const { ledger } = desk.storesOf(receiver);
   const { consumer, source } = receiver;
-  const started = await ledger.read(entryId(startedRef(receiver, key)));
-  if (isOvertaken(started.entry, positionRangeOf(message)))
+  const startedBurst = await ledger.read(entryId(startedBurstRef(receiver, key)));
+  if (isOvertaken(startedBurst.entry, positionRangeOf(message)))
     return { class: 'replaced', note: 'a newer burst of its key has started' } as const;
   // A late copy has a later position than its original.
   const { entry } = await ledger.read(entryId({ consumer, source, key }));
@@ -99,7 +100,7 @@ export async function checkBurst(desk: Desk, receiver: DescribedFunction, messag
 }
 
 /** False if the consumer may have a debounce key, or a delay selector that is only in its code. */
-export function knowsTiming(receiver: Receiver): boolean {
+export function hasKnownDelaySelectors(receiver: Receiver): boolean {
   if (receiver === undefined) return false;
   const { delay, deliverAt, scheduleKey } = selectorsOf(receiver);
   return receiver.delays === undefined || (delay ?? deliverAt ?? scheduleKey) !== undefined;
@@ -108,8 +109,8 @@ export function knowsTiming(receiver: Receiver): boolean {
 /** The consumer applies debounce and all selectors to such a message, although it comes through the return topic. */
 export function asFirstArrival(message: Message, reason: string): Message {
   // An older consumer recognizes a first arrival only by this reason.
-  const kept = reason === 'SELECTOR_FAILED' && { [ATTRIBUTE.deadLetterReason]: reason };
-  return resentAs({ ...message, attributes: { ...message.attributes, ...kept } }, 'arrival');
+  const reasonAttribute = reason === 'SELECTOR_FAILED' && { [ATTRIBUTE.deadLetterReason]: reason };
+  return resentAs({ ...message, attributes: { ...message.attributes, ...reasonAttribute } }, 'arrival');
 }
 
 /**
@@ -118,12 +119,12 @@ export function asFirstArrival(message: Message, reason: string): Message {
  * two in the content hash of a message in a stream.
  */
 export function withFreshAge(message: Message, nowMs: number): Message {
-  const theirs = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
+  const existingAttributes = without(message.attributes, [ATTRIBUTE.deliveredAfter]);
   // A message that failed before it was due still counts from its due time.
   const positionMs = Math.max(positionOf(message).atMs, parseDeliveryOptions(message).deliverAtMs ?? 0);
-  const { attributes } = annotate(outgoing('-', message, theirs), [
+  const { attributes } = annotate(outgoing('-', message, existingAttributes), [
     { [ATTRIBUTE.deliveredAfter]: new Date(nowMs).toISOString() },
-    ...(ATTRIBUTE.sequence in theirs
+    ...(ATTRIBUTE.sequence in existingAttributes
       ? []
       : [{ [ATTRIBUTE.retryAttempt]: '0' }, debounceTimeAttribute(positionMs)]),
   ]).message;

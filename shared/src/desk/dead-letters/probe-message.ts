@@ -7,12 +7,12 @@ import { randomUUID } from 'node:crypto';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message, OutgoingMessage } from '../../core/message.ts';
 import type { Desk } from '../core/desk.ts';
-import { create } from '../core/stored-messages.ts';
+import { createIfAbsent } from '../core/stored-messages.ts';
 
-const KEY = /^desk-probe-[0-9a-f-]{36}$/;
-const KEPT_MS = 86_400_000;
+const PROBE_KEY_PATTERN = /^desk-probe-[0-9a-f-]{36}$/;
+const RECEIPT_RETENTION_MS = 86_400_000;
 
-type Receipt = Readonly<{ reason: string }>;
+type ProbeReceipt = Readonly<{ reason: string }>;
 
 export function newProbe(topic: string): Readonly<{ key: string; message: OutgoingMessage }> {
   const key = `desk-probe-${randomUUID()}`;
@@ -23,11 +23,22 @@ export function newProbe(topic: string): Readonly<{ key: string; message: Outgoi
 /** Undefined for any other message. One with data is never a probe, so the key cannot hide a real dead letter. */
 export function probeKeyOf({ attributes, data }: Message): string | undefined {
   const key = attributes[ATTRIBUTE.scheduleKey] ?? '';
-  return KEY.test(key) && attributes[ATTRIBUTE.cancel] === 'true' && data.length === 0 ? key : undefined;
+  return PROBE_KEY_PATTERN.test(key) && attributes[ATTRIBUTE.cancel] === 'true' && data.length === 0
+    ? key
+    : undefined;
 }
 
-export const keepReceipt = ({ records, clock }: Desk, key: string, { reason }: Receipt): Promise<void> =>
-  create(records, { collection: 'plans', id: key, value: { reason }, expiresAtMs: clock.now() + KEPT_MS });
+export const storeProbeReceipt = (
+  { records, clock }: Desk,
+  key: string,
+  { reason }: ProbeReceipt,
+): Promise<void> =>
+  createIfAbsent(records, {
+    collection: 'plans',
+    id: key,
+    value: { reason },
+    expiresAtMs: clock.now() + RECEIPT_RETENTION_MS,
+  });
 
-export const findReceipt = async ({ records }: Desk, key: string): Promise<Receipt | undefined> =>
-  (await records.get<Receipt>('plans', key))?.value;
+export const findProbeReceipt = async ({ records }: Desk, key: string): Promise<ProbeReceipt | undefined> =>
+  (await records.get<ProbeReceipt>('plans', key))?.value;

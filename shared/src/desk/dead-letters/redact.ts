@@ -8,7 +8,7 @@ import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 
 /** Times, numbers and flags of the wire contract: a pseudonym would make the message invalid. */
-const KEPT: ReadonlySet<string> = new Set([
+const UNREDACTED_ATTRIBUTES: ReadonlySet<string> = new Set([
   ATTRIBUTE.delay,
   ATTRIBUTE.deliverAt,
   ATTRIBUTE.cancel,
@@ -21,7 +21,7 @@ const KEPT: ReadonlySet<string> = new Set([
   ATTRIBUTE.retryAttempt,
 ]);
 
-export function redactor(): (message: Message) => Message {
+export function createRedactor(): (message: Message) => Message {
   const key = randomBytes(32);
   const pseudonymOf = (value: string | Buffer): string =>
     value.length === 0
@@ -43,7 +43,10 @@ export function redactor(): (message: Message) => Message {
     publishTime,
     data: Buffer.from(redactData(data)),
     attributes: Object.fromEntries(
-      Object.entries(attributes).map(([name, value]) => [name, KEPT.has(name) ? value : pseudonymOf(value)]),
+      Object.entries(attributes).map(([name, value]) => [
+        name,
+        UNREDACTED_ATTRIBUTES.has(name) ? value : pseudonymOf(value),
+      ]),
     ),
     ...(orderingKey !== undefined && { orderingKey: pseudonymOf(orderingKey) }),
   });

@@ -5,7 +5,7 @@ import { MESSAGE_CODES } from '../../core/codes.ts';
 import type { Attributes } from '../../core/message.ts';
 import { type DeskWorld, deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
-import { messageOf, readDeadLetter } from './dead-letter.ts';
+import { readEditedMessage, readDeadLetter } from './dead-letter.ts';
 
 const ALL = { from: '2000-01-01 00:00:00 UTC' };
 const numbered = (sequence: number, more = {}): Attributes => ({
@@ -77,7 +77,7 @@ for (const [what, expected, fate, ...publishes] of CASES) {
     assert.equal(await classOf(world), expected);
     const { records } = world.desk;
     const { value: letter } = await readDeadLetter(records, (await world.list())[0]!.id);
-    const { data, attributes } = await messageOf(records, letter);
+    const { data, attributes } = await readEditedMessage(records, letter);
     const [effects, tasks] = [world.effects.length, world.queue.created.length];
     await world.publish(`${letter.consumer}-return`, data, attributes);
     await world.clock.advance(5_000);

@@ -6,29 +6,29 @@
 import { asksForDelay, ATTRIBUTE, SEQUENCE_ATTRIBUTES, without } from '../../core/attributes.ts';
 import type { MESSAGE_CODES } from '../../core/codes.ts';
 import { fullName } from '../../environment/index.ts';
-import { refused, textOf, TransientError } from '../../core/errors.ts';
+import { optionError, textOf, TransientError } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import { resentAs } from '../../core/resent.ts';
 import type { Desk } from '../core/desk.ts';
 import * as parameter from '../core/parameters.ts';
-import { changed, DONE, failed, kind } from '../plans/kind.ts';
+import { changedResult, DONE, failedResult, definePlanKind } from '../plans/kind.ts';
 import {
-  FORECASTS,
-  forecast,
-  placeOf,
-  type Receipt,
+  RESEND_PREDICTIONS,
+  predictResend,
+  sendOrderOf,
+  type ResendReceipt,
   scheduleOf,
-  send,
-  verdictOn,
+  resendMessage,
+  confirmResend,
   withFixedDelay,
 } from './resend.ts';
 import { link, type Values } from '../core/view.ts';
-import { changedSince, OF_DEAD_LETTERS, update } from './changes.ts';
-import { type DeadLetter, findDeadLetter, messageOf, readDeadLetter } from './dead-letter.ts';
-import { asFirstArrival, knowsTiming, withSelected } from './policies.ts';
-import { candidatesOf, LEFT_OUT, SELECTION, selectionOf } from './selection.ts';
+import { changedSinceDryRun, DEAD_LETTER_PLAN_DEFAULTS, updateDeadLetter } from './changes.ts';
+import { type DeadLetter, findDeadLetter, readEditedMessage, readDeadLetter } from './dead-letter.ts';
+import { asFirstArrival, hasKnownDelaySelectors, applySelectors } from './policies.ts';
+import { candidatesOf, EXCLUSION_TEXTS, SELECTION, selectionOf } from './selection.ts';
 
-export const OPTIONS = {
+export const RETRY_OPTIONS = {
   delay: parameter.advanced(
     parameter.choice('count a delay from the first publish, restart it, or drop it', [
       'original',
@@ -44,37 +44,41 @@ export const OPTIONS = {
     ),
   ),
 } as const;
-export type Options = Partial<parameter.InputOf<typeof OPTIONS>>;
+export type RetryOptions = Partial<parameter.InputOf<typeof RETRY_OPTIONS>>;
 
 /** What a retry would do with one dead letter. */
 export const PREDICTIONS = {
-  ...FORECASTS,
+  ...RESEND_PREDICTIONS,
   unordered: 'Will be delivered without its sequence number, out of order.',
   'delayed-again': 'Has a delay, which would start again.',
   damaged: 'Cannot be retried: the message is lost, so its publisher must send it again.',
   'no-topic': 'Cannot be sent to its consumer only, because that consumer has no return topic.',
-  ...LEFT_OUT,
+  ...EXCLUSION_TEXTS,
 } as const;
 
-const CLASSES = {
+const PREDICTIONS_WITH_ADVICE = {
   ...PREDICTIONS,
-  'fails-again': `${FORECASTS['fails-again']} Edit it first, or use "force" if you have changed the consumer.`,
-  'dedup-conflict': `${FORECASTS['dedup-conflict']} Edit it with "newDedupIds" first.`,
-  invalid: `${FORECASTS.invalid} Edit it first.`,
-  late: `${FORECASTS.late} "unordered" sends it without its number.`,
-  'beyond-records': `${FORECASTS['beyond-records']} "force" sends it.`,
-  tied: `${FORECASTS.tied} With "force", this message wins.`,
+  'fails-again': `${RESEND_PREDICTIONS['fails-again']} Edit it first, or use "force" if you have changed the consumer.`,
+  'dedup-conflict': `${RESEND_PREDICTIONS['dedup-conflict']} Edit it with "newDedupIds" first.`,
+  invalid: `${RESEND_PREDICTIONS.invalid} Edit it first.`,
+  late: `${RESEND_PREDICTIONS.late} "unordered" sends it without its number.`,
+  'beyond-records': `${RESEND_PREDICTIONS['beyond-records']} "force" sends it.`,
+  tied: `${RESEND_PREDICTIONS.tied} With "force", this message wins.`,
   'delayed-again': `${PREDICTIONS['delayed-again']} Set "delay" to original, restart or drop.`,
   'no-topic': `${PREDICTIONS['no-topic']} Name a "topic".`,
 } as const;
-export type Judged = Readonly<{ class: keyof typeof CLASSES; note?: string | undefined; mayHaveRun?: true }>;
+export type Prediction = Readonly<{
+  class: keyof typeof PREDICTIONS_WITH_ADVICE;
+  note?: string | undefined;
+  mayHaveRun?: true;
+}>;
 
 /**
  * Predictions from the dead-letter reason, used if the stores give no better one. `fails-again` means that the message
  * itself is the cause, so only an edit helps. For other reasons, the forecast detects the cause or an operator may have
  * fixed it.
  */
-const BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
+const PREDICTION_BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
   keyof typeof MESSAGE_CODES,
   'damaged' | 'fails-again'
 >([
@@ -94,56 +98,64 @@ const BY_REASON: ReadonlyMap<string, 'damaged' | 'fails-again'> = new Map<
   ['TASK_TOO_LARGE', 'fails-again'],
 ]);
 
-export const FORCED: readonly Judged['class'][] = ['fails-again', 'dedup-conflict', 'beyond-records', 'tied'];
+export const FORCEABLE_PREDICTIONS: readonly Prediction['class'][] = [
+  'fails-again',
+  'dedup-conflict',
+  'beyond-records',
+  'tied',
+];
 
-export const isIncluded = ({ class: name }: Judged, { force }: Options): boolean =>
-  name === 'runs' || name === 'unordered' || name === 'unknown' || (FORCED.includes(name) && force === true);
+export const isIncluded = ({ class: name }: Prediction, { force }: RetryOptions): boolean =>
+  name === 'runs' ||
+  name === 'unordered' ||
+  name === 'unknown' ||
+  (FORCEABLE_PREDICTIONS.includes(name) && force === true);
 
 /** `receiver` is the dead letter's own consumer, if `topic` reaches it. */
-function routeOf({ description }: Desk, { consumer }: DeadLetter, options: Options) {
+function routeOf({ description }: Desk, { consumer }: DeadLetter, options: RetryOptions) {
   const { project, functions } = description;
-  const described = functions.find((one) => one.consumer === consumer);
-  if (options.topic === undefined) return { topic: described?.returnTopic, receiver: described };
+  const consumerConfig = functions.find((candidate) => candidate.consumer === consumer);
+  if (options.topic === undefined) return { topic: consumerConfig?.returnTopic, receiver: consumerConfig };
   const topic = fullName(project, 'topics', 'topic', options.topic);
   const isDescribed = functions.some(
     ({ sourceTopic, targetTopic }) => topic === sourceTopic || topic === targetTopic,
   );
   // The owner of any other project could grant Desk publish access and then read the messages.
   if (!isDescribed && !topic.startsWith(`projects/${project}/`))
-    throw refused('topic', topic, `a topic of the project ${project}, or of the description`);
-  const isOwn = topic === described?.sourceTopic || topic === described?.returnTopic;
-  return { topic, receiver: isOwn ? described : undefined };
+    throw optionError('topic', topic, `a topic of the project ${project}, or of the description`);
+  const reachesOwnConsumer = topic === consumerConfig?.sourceTopic || topic === consumerConfig?.returnTopic;
+  return { topic, receiver: reachesOwnConsumer ? consumerConfig : undefined };
 }
 
-function prepare(message: Message, { delay }: Options, isUnordered: boolean): Message {
-  const dropped = [
+function prepareForRetry(message: Message, { delay }: RetryOptions, isUnordered: boolean): Message {
+  const droppedAttributes = [
     ...(delay === 'drop' ? [ATTRIBUTE.delay] : []),
     ...(isUnordered ? SEQUENCE_ATTRIBUTES : []),
   ];
-  const timed = delay === 'original' ? withFixedDelay(message) : message;
-  const prepared = { ...timed, attributes: without(timed.attributes, dropped) };
+  const withDelay = delay === 'original' ? withFixedDelay(message) : message;
+  const prepared = { ...withDelay, attributes: without(withDelay.attributes, droppedAttributes) };
   return isUnordered ? resentAs(prepared, 'unordered') : prepared;
 }
 
 /** Pub/Sub's own dead letters have no selected values, unless the message had already returned from a delay. */
-const isUnselected = ({ reason, hasReturned }: DeadLetter, { attributes }: Message): boolean =>
+const needsSelectors = ({ reason, hasReturned }: DeadLetter, { attributes }: Message): boolean =>
   reason === 'SELECTOR_FAILED' ||
   (reason === 'MAX_DELIVERY_ATTEMPTS' && !(hasReturned ?? ATTRIBUTE.deliveredAfter in attributes));
 
-async function judge(
+async function predictRetry(
   desk: Desk,
   letter: DeadLetter,
   stored: Message,
-  options: Options,
+  options: RetryOptions,
   isUnordered: boolean,
-): Promise<Judged> {
-  const byReason = BY_REASON.get(letter.reason);
+): Promise<Prediction> {
+  const byReason = PREDICTION_BY_REASON.get(letter.reason);
   if (byReason === 'damaged') return { class: byReason };
   const { topic, receiver } = routeOf(desk, letter, options);
   if (topic === undefined) return { class: 'no-topic' };
-  const { message, failure } = withSelected(receiver, stored, isUnselected(letter, stored));
+  const { message, failure } = applySelectors(receiver, stored, needsSelectors(letter, stored));
   if (failure !== undefined) return { class: 'fails-again', note: failure };
-  const expected = await forecast(desk, receiver, prepare(message, options, isUnordered));
+  const expected = await predictResend(desk, receiver, prepareForRetry(message, options, isUnordered));
   // Its stream counts it as done, although it has not run.
   if (
     letter.reason === 'EXPIRED' &&
@@ -168,17 +180,17 @@ export async function dryRun(
   desk: Desk,
   letter: DeadLetter,
   message: Message,
-  options: Options = {},
-): Promise<Judged> {
+  options: RetryOptions = {},
+): Promise<Prediction> {
   try {
-    const judged = await judge(desk, letter, message, options, false);
-    if (judged.class !== 'late' || options.unordered !== true) return judged;
-    const unordered = await judge(desk, letter, message, options, true);
+    const prediction = await predictRetry(desk, letter, message, options, false);
+    if (prediction.class !== 'late' || options.unordered !== true) return prediction;
+    const unordered = await predictRetry(desk, letter, message, options, true);
     if (!isIncluded(unordered, options)) return unordered;
-    const mayRunTwice = judged.mayHaveRun === true && unordered.class === 'unknown';
+    const mayRunTwice = prediction.mayHaveRun === true && unordered.class === 'unknown';
     return {
       class: mayRunTwice && options.force !== true ? 'beyond-records' : 'unordered',
-      note: judged.note,
+      note: prediction.note,
     };
   } catch (error) {
     if (error instanceof TransientError) return { class: 'unknown', note: textOf(error) };
@@ -186,47 +198,48 @@ export async function dryRun(
   }
 }
 
-const PARAMETERS = { ...SELECTION, ...OPTIONS };
+const PARAMETERS = { ...SELECTION, ...RETRY_OPTIONS };
 
-export const relaunch = kind<typeof PARAMETERS, Receipt>({
-  ...OF_DEAD_LETTERS,
+export const relaunch = definePlanKind<typeof PARAMETERS, ResendReceipt>({
+  ...DEAD_LETTER_PLAN_DEFAULTS,
   name: 'dead-letters relaunch',
   title: 'Retry dead letters',
   summary: 'Drafts a plan that sends dead letters to their consumer again. The dry run predicts each result.',
   parameters: PARAMETERS,
-  classes: CLASSES,
+  classes: PREDICTIONS_WITH_ADVICE,
   instead(input, classes) {
-    const has = (...names: readonly Judged['class'][]): boolean =>
+    const hasPrediction = (...names: readonly Prediction['class'][]): boolean =>
       names.some((name) => classes.includes(name));
-    const again = (text: string, options: Options) =>
+    const relaunchLink = (text: string, options: RetryOptions) =>
       link(text, 'dead-letters relaunch', { ...input, ...options });
-    const edit = (text: string, edits: Values = {}) =>
+    const editLink = (text: string, edits: Values = {}) =>
       link(text, 'dead-letters edit', { ...selectionOf(input), ...edits });
     return [
-      has('dedup-conflict') && edit('Give each a new dedupId', { set: [], newDedupIds: true }),
-      has('invalid', 'fails-again') && edit('Edit them'),
-      has('dedup-conflict', 'fails-again', 'beyond-records') &&
-        again('Send them regardless', { force: true }),
-      has('late') && again('Send them without their numbers', { unordered: true }),
-      has('delayed-again') && again('Send them for their original time', { delay: 'original' }),
+      hasPrediction('dedup-conflict') && editLink('Give each a new dedupId', { set: [], newDedupIds: true }),
+      hasPrediction('invalid', 'fails-again') && editLink('Edit them'),
+      hasPrediction('dedup-conflict', 'fails-again', 'beyond-records') &&
+        relaunchLink('Send them regardless', { force: true }),
+      hasPrediction('late') && relaunchLink('Send them without their numbers', { unordered: true }),
+      hasPrediction('delayed-again') &&
+        relaunchLink('Send them for their original time', { delay: 'original' }),
       classes.every((name) => name === 'duplicate' || name === 'replaced') &&
         link('Discard them', 'dead-letters discard', selectionOf(input)),
     ];
   },
   discloses: ({ topic }) => topic !== undefined,
-  candidates: ({ desk, input }, remark) =>
+  candidates: ({ desk, input }, addRemark) =>
     candidatesOf(desk.records, ['open'], input, async (letter) => {
-      const message = await messageOf(desk.records, letter);
-      const judged = await dryRun(desk, letter, message, input);
-      const place = { ...placeOf(message), ...scheduleOf(letter.consumer, message, false) };
-      if (!isIncluded(judged, input)) return { ...judged, ...place, isIncluded: false };
+      const message = await readEditedMessage(desk.records, letter);
+      const prediction = await dryRun(desk, letter, message, input);
+      const ordering = { ...sendOrderOf(message), ...scheduleOf(letter.consumer, message, false) };
+      if (!isIncluded(prediction, input)) return { ...prediction, ...ordering, isIncluded: false };
       const { topic, receiver } = routeOf(desk, letter, input);
-      const reach =
+      const recipients =
         topic === receiver?.returnTopic ? `only ${letter.consumer}` : 'every subscription of that topic';
-      remark(`It publishes to ${topic}, which reaches ${reach}.`);
+      addRemark(`It publishes to ${topic}, which reaches ${recipients}.`);
       return {
-        ...judged,
-        ...place,
+        ...prediction,
+        ...ordering,
         isIncluded: true,
         ...(receiver && { consumer: receiver.consumer }),
       };
@@ -235,47 +248,57 @@ export const relaunch = kind<typeof PARAMETERS, Receipt>({
   async act({ desk, plan, input }, item) {
     const stored = await findDeadLetter(desk.records, item.id);
     const isRepeat = stored?.value.plan === plan;
-    if (stored === undefined || (!isRepeat && stored.version !== item.version)) return changedSince(stored);
+    if (stored === undefined || (!isRepeat && stored.version !== item.version))
+      return changedSinceDryRun(stored);
     const letter = stored.value;
     if (isRepeat && letter.state === 'settled') return DONE;
-    if (isRepeat && letter.state === 'open') return cameBack(letter);
+    if (isRepeat && letter.state === 'open') return failedAgainResult(letter);
     const { topic, receiver } = routeOf(desk, letter, input);
-    if (topic === undefined) return changed('its consumer no longer has a return topic');
-    const message = await messageOf(desk.records, letter);
+    if (topic === undefined) return changedResult('its consumer no longer has a return topic');
+    const message = await readEditedMessage(desk.records, letter);
     const isUnordered = item.class === 'unordered';
-    const now = await judge(desk, letter, message, input, isUnordered);
-    const isUnseenTie = now.class === 'tied' && item.class !== 'tied';
+    const currentPrediction = await predictRetry(desk, letter, message, input, isUnordered);
+    const isUnseenTie = currentPrediction.class === 'tied' && item.class !== 'tied';
     // In a repeat, a duplicate is this plan's own first publish.
-    if (isUnseenTie || (!isIncluded(now, input) && !(isRepeat && now.class === 'duplicate'))) {
-      if (isRepeat) await update(desk, stored, { state: 'open' });
-      return changed(`its case is now ${now.class}`);
+    if (
+      isUnseenTie ||
+      (!isIncluded(currentPrediction, input) && !(isRepeat && currentPrediction.class === 'duplicate'))
+    ) {
+      if (isRepeat) await updateDeadLetter(desk, stored, { state: 'open' });
+      return changedResult(`its case is now ${currentPrediction.class}`);
     }
-    if (!isRepeat) await update(desk, stored, { state: 'relaunched', plan });
-    const selected = withSelected(receiver, message, isUnselected(letter, message));
-    const prepared = prepare(selected.message, input, isUnordered);
+    if (!isRepeat) await updateDeadLetter(desk, stored, { state: 'relaunched', plan });
+    const selected = applySelectors(receiver, message, needsSelectors(letter, message));
+    const prepared = prepareForRetry(selected.message, input, isUnordered);
     const route = { topic, receiver, consumer: letter.consumer, hasExpired: letter.reason === 'EXPIRED' };
-    const isUnread =
-      selected.failure !== undefined || (isUnselected(letter, message) && !knowsTiming(receiver));
-    return send(desk, route, isUnread ? asFirstArrival(prepared, letter.reason) : prepared);
+    const needsFullSelection =
+      selected.failure !== undefined ||
+      (needsSelectors(letter, message) && !hasKnownDelaySelectors(receiver));
+    return resendMessage(
+      desk,
+      route,
+      needsFullSelection ? asFirstArrival(prepared, letter.reason) : prepared,
+    );
   },
 
   async confirm({ desk, plan }, item, sent) {
-    const verdict = await verdictOn(desk, sent);
+    const confirmation = await confirmResend(desk, sent);
     const stored = await readDeadLetter(desk.records, item.id);
-    if (stored.value.plan !== plan) return verdict ?? changedSince(stored);
-    if (stored.value.state === 'open') return cameBack(stored.value);
+    if (stored.value.plan !== plan) return confirmation ?? changedSinceDryRun(stored);
+    if (stored.value.state === 'open') return failedAgainResult(stored.value);
     // Without evidence this may be the only copy, so it stays relaunched and does not expire.
-    if (verdict === undefined || verdict.status === 'unknown') return verdict;
+    if (confirmation === undefined || confirmation.status === 'unknown') return confirmation;
     // A failure that leaves this dead letter relaunched has stored the message elsewhere: in its stream, or as another one.
-    await update(desk, stored, { state: 'settled' });
-    return verdict;
+    await updateDeadLetter(desk, stored, { state: 'settled' });
+    return confirmation;
   },
 
   async abandon({ desk, plan }, item) {
     const stored = await findDeadLetter(desk.records, item.id);
     if (stored?.value.plan === plan && stored.value.state === 'relaunched')
-      await update(desk, stored, { state: 'open' });
+      await updateDeadLetter(desk, stored, { state: 'open' });
   },
 });
 
-const cameBack = ({ reason, error }: DeadLetter) => failed(`it is open again: ${reason}: ${error}`);
+const failedAgainResult = ({ reason, error }: DeadLetter) =>
+  failedResult(`it is open again: ${reason}: ${error}`);

@@ -10,7 +10,7 @@ import { textOf } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { checkOutgoing, type Message } from '../../core/message.ts';
 import { contentHash } from '../../order/stored-form.ts';
-import { doneHash, isPerhapsJoined, isSkipped } from '../../order/stream-state.ts';
+import { doneHash, mayBeInMergedRange, isSkipped } from '../../order/stream-state.ts';
 import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
 import { publishable } from '../../publish/identity.ts';
 import { originMsOf, originOf } from '../../publish/origin.ts';
@@ -18,12 +18,12 @@ import { firstIdAttribute } from '../../publish/position.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
 import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
-import { checkBurst, checkVersion, withFreshAge } from './policies.ts';
+import { predictDebounce, predictNewestWins, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import { type Candidate, DONE, failed, type Outcome, type Sent } from '../plans/kind.ts';
+import { type Candidate, DONE, failedResult, type ItemResult, type SentItem } from '../plans/kind.ts';
 
-export const FORECASTS = {
+export const RESEND_PREDICTIONS = {
   runs: 'Will be delivered: the consumer has not processed it yet.',
   duplicate: 'Will be dropped as a duplicate: the consumer already has it.',
   'fails-again': 'Will fail again.',
@@ -36,25 +36,30 @@ export const FORECASTS = {
   unknown: 'Will be sent. No store can confirm the result, so it may run twice.',
 } as const;
 
-type Forecast = Readonly<{ class: keyof typeof FORECASTS; note?: string; mayHaveRun?: true }>;
+type ResendPrediction = Readonly<{
+  class: keyof typeof RESEND_PREDICTIONS;
+  note?: string;
+  mayHaveRun?: true;
+}>;
 
 /** Adds the `dedupId` and first publish time that identify the message, if the attribute limits allow. */
-export function asRepeatable(message: Message, dedupId: string): Message {
+export function withIdentityAttributes(message: Message, dedupId: string): Message {
   const { attributes } = message;
-  const ours = [
+  const identityAttributes = [
     attributes[ATTRIBUTE.dedupId] === undefined ? { [ATTRIBUTE.dedupId]: dedupId } : {},
     originOf(attributes, message),
     schemaAttributes(attributes),
   ];
   return {
     ...message,
-    attributes: annotate(outgoing('-', message, publishable(attributes)), ours).message.attributes,
+    attributes: annotate(outgoing('-', message, publishable(attributes)), identityAttributes).message
+      .attributes,
   };
 }
 
 /** A retained message still has its own ID, which breaks ties in debounce. */
 export function asReplayed(retained: Message, dedupId: string): Message {
-  const message = asRepeatable(retained, dedupId);
+  const message = withIdentityAttributes(retained, dedupId);
   const firstId = ATTRIBUTE.sequence in message.attributes ? {} : firstIdAttribute(retained, dedupId);
   return {
     ...message,
@@ -67,7 +72,8 @@ const firstPublishMs = ({ attributes, publishTime }: Message): number =>
 
 /** Replaces `delay` with the due time that it had at the first publish. */
 export function withFixedDelay(message: Message): Message {
-  if (message.attributes[ATTRIBUTE.delay] === undefined || whyInvalid(message) !== undefined) return message;
+  if (message.attributes[ATTRIBUTE.delay] === undefined || findValidationError(message) !== undefined)
+    return message;
   const { deliverAtMs } = parseDeliveryOptions({
     ...message,
     publishTime: new Date(firstPublishMs(message)),
@@ -77,7 +83,7 @@ export function withFixedDelay(message: Message): Message {
   return { ...message, attributes: { ...without(message.attributes, [ATTRIBUTE.delay]), ...deliverAt } };
 }
 
-export function whyInvalid(message: Message): string | undefined {
+export function findValidationError(message: Message): string | undefined {
   try {
     parseDeliveryOptions(message);
     checkOutgoing({ ...message, topic: '-' });
@@ -88,7 +94,7 @@ export function whyInvalid(message: Message): string | undefined {
 }
 
 /** Messages of one stream, schedule or ordering key go one at a time, in the order of their first publish. */
-export function placeOf(message: Message): Pick<Candidate, 'rank' | 'messageId' | 'orderingKey'> {
+export function sendOrderOf(message: Message): Pick<Candidate, 'rank' | 'messageId' | 'orderingKey'> {
   const { attributes, orderingKey } = message;
   const key = attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? orderingKey;
   return { rank: firstPublishMs(message), messageId: message.id, orderingKey: key && hashOf(key) };
@@ -100,7 +106,7 @@ export function scheduleOf(
   message: Message,
   hasFirstId: boolean,
 ): Pick<Candidate, 'schedule'> {
-  if (whyInvalid(message) !== undefined) return {};
+  if (findValidationError(message) !== undefined) return {};
   const { scheduleKey, deliverAtMs = 0 } = parseDeliveryOptions(withFixedDelay(message));
   if (scheduleKey === undefined) return {};
   const dueMs = Math.max(deliverAtMs, firstPublishMs(message));
@@ -108,15 +114,15 @@ export function scheduleOf(
 }
 
 /** Where a function records that it has a message, and what it records. */
-type Trace =
+type RecordLocator =
   | Readonly<{ in: 'ledger'; id: string; atMs: number; isCancel: boolean; dedupId: string | undefined }>
   | Readonly<{ in: 'stream'; sequence: Sequence; hash: string }>
   | Readonly<{ in: 'claims'; dedupId: string; fingerprint: string }>;
 
-function traceOf(
+function locateRecord(
   { consumer, source, delays, streams, claims }: DescribedFunction,
   message: Message,
-): Trace | undefined {
+): RecordLocator | undefined {
   const { scheduleKey: key, sequence, dedupId, cancel: isCancel = false } = parseDeliveryOptions(message);
   // Without its first publish time the ledger would take the message for the newest, so it counts as the oldest here.
   const atMs = originMsOf(message.attributes) ?? 0;
@@ -128,40 +134,46 @@ function traceOf(
 }
 
 /** `receiver` is undefined if the consumer is not in the description. Rejects if a store fails. */
-export async function forecast(
+export async function predictResend(
   desk: Desk,
   receiver: DescribedFunction | undefined,
   message: Message,
-): Promise<Forecast> {
-  const note = whyInvalid(message);
+): Promise<ResendPrediction> {
+  const note = findValidationError(message);
   if (note !== undefined) return { class: 'invalid', note };
   if (receiver === undefined) return { class: 'unknown' };
   if (message.attributes[ATTRIBUTE.scheduleKey] !== undefined && (receiver.delays?.ledger ?? 'off') === 'off')
     return { class: 'fails-again', note: `${receiver.consumer} keeps no schedules: unset scheduleKey` };
-  const byPolicy =
-    (await checkVersion(desk, receiver, message)) ?? (await checkBurst(desk, receiver, message));
-  if (byPolicy !== undefined) return byPolicy;
-  const trace = traceOf(receiver, message);
-  if (trace === undefined) return { class: 'unknown' };
-  const found = await look(desk, receiver, trace);
-  const keptMs = toMilliseconds(duration(receiver.environment, 'DEDUP_RETENTION', '8d'));
-  const hasExpired = trace.in === 'claims' && desk.clock.now() - firstPublishMs(message) >= keptMs;
-  return found.class === 'runs' && hasExpired ? { class: 'beyond-records' } : found;
+  const policyPrediction =
+    (await predictNewestWins(desk, receiver, message)) ?? (await predictDebounce(desk, receiver, message));
+  if (policyPrediction !== undefined) return policyPrediction;
+  const locator = locateRecord(receiver, message);
+  if (locator === undefined) return { class: 'unknown' };
+  const recordStatus = await readRecordStatus(desk, receiver, locator);
+  const retentionMs = toMilliseconds(duration(receiver.environment, 'DEDUP_RETENTION', '8d'));
+  const hasExpired = locator.in === 'claims' && desk.clock.now() - firstPublishMs(message) >= retentionMs;
+  return recordStatus.class === 'runs' && hasExpired ? { class: 'beyond-records' } : recordStatus;
 }
 
 /** `isOpen`: the consumer has the message but has not finished it. `blocks`: the error that blocks its stream. */
-type Found = Forecast & Readonly<{ isOpen?: boolean; blocks?: string | undefined }>;
+type RecordStatus = ResendPrediction & Readonly<{ isOpen?: boolean; blocks?: string | undefined }>;
 
-function look(desk: Desk, receiver: DescribedFunction, trace: Trace): Promise<Found> {
-  if (trace.in === 'ledger') return inLedger(desk, receiver, trace);
-  return trace.in === 'stream' ? inStream(desk, receiver, trace) : inClaims(desk, receiver, trace);
-}
-
-async function inLedger(
+function readRecordStatus(
   desk: Desk,
   receiver: DescribedFunction,
-  trace: Trace & { in: 'ledger' },
-): Promise<Found> {
+  trace: RecordLocator,
+): Promise<RecordStatus> {
+  if (trace.in === 'ledger') return readLedgerStatus(desk, receiver, trace);
+  return trace.in === 'stream'
+    ? readStreamStatus(desk, receiver, trace)
+    : readClaimStatus(desk, receiver, trace);
+}
+
+async function readLedgerStatus(
+  desk: Desk,
+  receiver: DescribedFunction,
+  trace: RecordLocator & { in: 'ledger' },
+): Promise<RecordStatus> {
   const { id, atMs } = trace;
   const { ledger } = desk.storesOf(receiver);
   const { entry, nowMs } = await ledger.read(id);
@@ -171,50 +183,50 @@ async function inLedger(
   if (newestMs > atMs) return { class: 'replaced', note: `the schedule is ${entry.state}` };
   const hasFailed = entry.state === 'refused' || entry.state === 'deadLettered';
   if (newestMs < atMs || hasFailed) return { class: 'runs' };
-  return isOfAnother(entry, trace)
+  return belongsToAnotherMessage(entry, trace)
     ? { class: 'tied', note: `the schedule is ${entry.state}` }
     : { class: 'duplicate' };
 }
 
 /** An entry that has ended no longer says which message scheduled it. */
-function isOfAnother(
+function belongsToAnotherMessage(
   { state, floor, delayed }: Entry,
-  { isCancel, dedupId }: Trace & { in: 'ledger' },
+  { isCancel, dedupId }: RecordLocator & { in: 'ledger' },
 ): boolean {
   if (state === 'cancelled' || floor !== undefined) return !isCancel;
   return isCancel || (delayed?.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
 }
 
 /** The functions' `maxAhead`, which no environment variable can change. */
-const MOST_AHEAD = 100_000;
+const MAX_AHEAD = 100_000;
 
-async function inStream(
+async function readStreamStatus(
   desk: Desk,
   receiver: DescribedFunction,
-  { sequence, hash }: Trace & { in: 'stream' },
-): Promise<Found> {
+  { sequence, hash }: RecordLocator & { in: 'stream' },
+): Promise<RecordStatus> {
   const { streams } = desk.storesOf(receiver);
   const { key, number, epoch } = sequence;
   const ref = streamRefOf(receiver, key);
   const { state } = await streams.read(ref);
-  if (number > (state?.last ?? 0) + MOST_AHEAD)
+  if (number > (state?.last ?? 0) + MAX_AHEAD)
     return { class: 'fails-again', note: 'its number is too far ahead' };
   if (state === undefined) return { class: 'runs' };
   if (epoch !== undefined && (state.epoch ?? epoch) !== epoch)
     return { class: 'late', note: 'its stream has another epoch' };
-  if (isPerhapsJoined(state, number))
+  if (mayBeInMergedRange(state, number))
     return { class: 'late', note: `number ${number} was done or skipped`, mayHaveRun: true };
   if (isSkipped(state, number)) return { class: 'late', note: `number ${number} was skipped` };
   if (number <= state.last) {
-    const done = doneHash(state, number);
-    if (done === undefined)
+    const handledHash = doneHash(state, number);
+    if (handledHash === undefined)
       return {
         class: 'late',
         note: `number ${number} is done, perhaps by this very message`,
         mayHaveRun: true,
         isOpen: false,
       };
-    return { class: done === hash ? 'duplicate' : 'late' };
+    return { class: handledHash === hash ? 'duplicate' : 'late' };
   }
   const [held] = await streams.held(ref, number, 1);
   if (held?.number !== number) return { class: 'runs' };
@@ -225,11 +237,11 @@ async function inStream(
   };
 }
 
-async function inClaims(
+async function readClaimStatus(
   desk: Desk,
   receiver: DescribedFunction,
-  { dedupId, fingerprint }: Trace & { in: 'claims' },
-): Promise<Found> {
+  { dedupId, fingerprint }: RecordLocator & { in: 'claims' },
+): Promise<RecordStatus> {
   const { source, environment } = receiver;
   const keys = [claimKey(receiver, 'dedupId', dedupId)];
   // The toolkit generated this dedupId, and the message was claimed under its message ID.
@@ -249,9 +261,9 @@ async function inClaims(
   return { class: 'runs' };
 }
 
-export type Receipt = Readonly<{
+export type ResendReceipt = Readonly<{
   consumer: string;
-  trace: Trace | undefined;
+  trace: RecordLocator | undefined;
   /** The dead letter that the message would come back as, and its attempts before the publish. */
   deadLetter: string;
   attempts: number;
@@ -265,7 +277,7 @@ type Route = Readonly<{
 }>;
 
 /** `knownAttempts` spares a read where the caller has just looked for the message among the dead letters. */
-export async function send(
+export async function resendMessage(
   desk: Desk,
   { topic, consumer, receiver, hasExpired }: Route,
   message: Message,
@@ -279,27 +291,31 @@ export async function send(
   const isDebounced = Boolean(receiver?.environment['DEBOUNCE_KEY']);
   const firstId = isDebounced ? firstIdAttribute(message, attributes[ATTRIBUTE.dedupId] ?? '') : {};
   await desk.publisher.publish(annotateIfRoom(outgoing(topic, message, attributes), [firstId]));
-  const trace = receiver && traceOf(receiver, message);
+  const trace = receiver && locateRecord(receiver, message);
   // A message that waits in a task is claimed when it is due, and a plan does not wait for that.
   const { deliverAtMs = 0 } = parseDeliveryOptions({ ...message, publishTime: new Date(desk.clock.now()) });
-  const isLater = trace?.in === 'claims' && receiver?.delays !== undefined && deliverAtMs > desk.clock.now();
-  const receipt: Receipt = { consumer, deadLetter, attempts, trace: isLater ? undefined : trace };
+  const isDelayed =
+    trace?.in === 'claims' && receiver?.delays !== undefined && deliverAtMs > desk.clock.now();
+  const receipt: ResendReceipt = { consumer, deadLetter, attempts, trace: isDelayed ? undefined : trace };
   return { status: 'sent', receipt } as const;
 }
 
-export async function verdictOn(
+export async function confirmResend(
   desk: Desk,
-  { receipt, mayEndUnconfirmed }: Omit<Sent<Receipt>, 'isOverdue'>,
-): Promise<Outcome | undefined> {
-  const back = (await findDeadLetter(desk.records, receipt.deadLetter))?.value;
-  if (back !== undefined && back.attempts > receipt.attempts)
-    return failed(`it came back as dead letter ${back.id}: ${back.reason}: ${back.error}`);
+  { receipt, mayEndUnconfirmed }: Omit<SentItem<ResendReceipt>, 'isOverdue'>,
+): Promise<ItemResult | undefined> {
+  const newLetter = (await findDeadLetter(desk.records, receipt.deadLetter))?.value;
+  if (newLetter !== undefined && newLetter.attempts > receipt.attempts)
+    return failedResult(
+      `it came back as dead letter ${newLetter.id}: ${newLetter.reason}: ${newLetter.error}`,
+    );
   const receiver = desk.description.functions.find(({ consumer }) => consumer === receipt.consumer);
-  const found: Found =
-    receiver && receipt.trace ? await look(desk, receiver, receipt.trace) : { class: 'unknown' };
-  if (found.blocks !== undefined) return failed(`it blocks its stream: ${found.blocks}`);
-  if (found.class === 'unknown')
+  const recordStatus: RecordStatus =
+    receiver && receipt.trace ? await readRecordStatus(desk, receiver, receipt.trace) : { class: 'unknown' };
+  if (recordStatus.blocks !== undefined) return failedResult(`it blocks its stream: ${recordStatus.blocks}`);
+  if (recordStatus.class === 'unknown')
     return mayEndUnconfirmed ? { status: 'unknown', note: 'no store records the result' } : undefined;
-  const isOpen = found.isOpen ?? (found.class !== 'duplicate' && found.class !== 'replaced');
+  const isOpen =
+    recordStatus.isOpen ?? (recordStatus.class !== 'duplicate' && recordStatus.class !== 'replaced');
   return isOpen ? undefined : DONE;
 }

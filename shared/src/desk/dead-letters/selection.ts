@@ -1,15 +1,15 @@
 /** Selects dead letters. Lists and plans share the same filter. */
 import { forEachAtMost } from '../../async/pool.ts';
-import { PermanentError, refusedAs } from '../../core/errors.ts';
+import { PermanentError, describedOptionError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import * as parameter from '../core/parameters.ts';
-import { type Candidate, pagesOf } from '../plans/kind.ts';
+import { type Candidate, readAllPages } from '../plans/kind.ts';
 import { type Query, rangeOf, type Records, type Stored } from '../core/records.ts';
 import { type DeadLetter, groupPrefixOf, readDeadLetter } from './dead-letter.ts';
 
-export const ID = parameter.required(parameter.text('the ID of the dead letter'));
+export const DEAD_LETTER_ID = parameter.required(parameter.text('the ID of the dead letter'));
 
-export const FILTER = {
+export const DEAD_LETTER_FILTER = {
   group: parameter.text('only this group'),
   consumer: parameter.text('only this function or subscriber'),
   key: parameter.text('only this key: the newest-wins key, sequenceKey, scheduleKey or dedupId'),
@@ -20,14 +20,14 @@ export const FILTER = {
 
 export const SELECTION = {
   ids: parameter.list('dead letter IDs, instead of a filter'),
-  ...FILTER,
-  key: parameter.advanced(FILTER.key),
-  error: parameter.advanced(FILTER.error),
-  from: parameter.advanced(FILTER.from),
-  to: parameter.advanced(FILTER.to),
+  ...DEAD_LETTER_FILTER,
+  key: parameter.advanced(DEAD_LETTER_FILTER.key),
+  error: parameter.advanced(DEAD_LETTER_FILTER.error),
+  from: parameter.advanced(DEAD_LETTER_FILTER.from),
+  to: parameter.advanced(DEAD_LETTER_FILTER.to),
 } as const;
 
-type Filter = parameter.InputOf<typeof FILTER>;
+type Filter = parameter.InputOf<typeof DEAD_LETTER_FILTER>;
 /** Keeps only the selection parameters, for a link to another action. */
 export const selectionOf = ({
   ids,
@@ -50,7 +50,7 @@ export const selectionOf = ({
 type State = DeadLetter['state'];
 
 /** One range of an index is read and the rest of the filter applied to it, so a short page may still have a next one. */
-export async function pageOf(
+export async function readDeadLetterPage(
   records: Records,
   state: State,
   filter: Filter,
@@ -86,17 +86,21 @@ export async function* select(
   selection: parameter.InputOf<typeof SELECTION>,
 ): AsyncGenerator<readonly Stored<DeadLetter>[]> {
   if (selection.ids.length > 0) {
-    const named = await Promise.all(selection.ids.map((id) => readDeadLetter(records, id)));
-    yield named.filter(({ value }) => matches(value, selection));
+    const lettersById = await Promise.all(selection.ids.map((id) => readDeadLetter(records, id)));
+    yield lettersById.filter(({ value }) => matches(value, selection));
     return;
   }
-  if (Object.keys(FILTER).every((name) => Reflect.get(selection, name) === undefined))
-    throw refusedAs('The selection', 'empty', `ids, or one of ${Object.keys(FILTER).join(', ')}`);
+  if (Object.keys(DEAD_LETTER_FILTER).every((name) => Reflect.get(selection, name) === undefined))
+    throw describedOptionError(
+      'The selection',
+      'empty',
+      `ids, or one of ${Object.keys(DEAD_LETTER_FILTER).join(', ')}`,
+    );
   for (const state of states)
-    yield* pagesOf((page) => pageOf(records, state, selection, { limit: 200, ...page }));
+    yield* readAllPages((page) => readDeadLetterPage(records, state, selection, { limit: 200, ...page }));
 }
 
-export const LEFT_OUT = {
+export const EXCLUSION_TEXTS = {
   'other-state': 'This action does not apply to a dead letter in this state.',
   unreadable: 'Its stored message is incomplete.',
 } as const;
@@ -107,20 +111,20 @@ function asUnreadable(error: unknown) {
   return { class: 'unreadable', isIncluded: false, note: error.message };
 }
 
-/** The dry run for a plan that accepts dead letters in `states`. It calls `judge` for each one. */
+/** The dry run for a plan that accepts dead letters in `states`. It calls `classify` for each one. */
 export async function* candidatesOf(
   records: Records,
   states: readonly State[],
   selection: parameter.InputOf<typeof SELECTION>,
-  judge: (letter: DeadLetter) => Promise<Omit<Candidate, 'id' | 'version'>>,
+  classify: (letter: DeadLetter) => Promise<Omit<Candidate, 'id' | 'version'>>,
 ): AsyncGenerator<Candidate> {
   for await (const page of select(records, states, selection)) {
     const candidates: Candidate[] = [];
     await forEachAtMost(10, page, async ({ id, version, value }, index) => {
-      const judged = states.includes(value.state)
-        ? await judge(value).catch(asUnreadable)
+      const classification = states.includes(value.state)
+        ? await classify(value).catch(asUnreadable)
         : { class: 'other-state', isIncluded: false, note: `it is ${value.state}` };
-      candidates[index] = { id, version, ...judged };
+      candidates[index] = { id, version, ...classification };
     });
     yield* candidates;
   }

@@ -1,7 +1,7 @@
 /** The page of one dead letter: its error, the predicted or actual result of a retry, and the actions that apply. */
 import { ATTRIBUTE, without } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
-import { action, hasRole, seesData } from '../core/action.ts';
+import { action, hasRole, canSeeData } from '../core/action.ts';
 import type { Desk } from '../core/desk.ts';
 import { contentOf, contentView } from '../core/message-view.ts';
 import { type Block, link, links, type Values, type View } from '../core/view.ts';
@@ -9,13 +9,13 @@ import {
   applyEdit,
   type DeadLetter,
   isReplaced,
-  originalOf,
+  readOriginalMessage,
   readDeadLetter,
-  summaryOf,
+  summarizeDeadLetter,
 } from './dead-letter.ts';
-import { lastRetryOf, type RetryResult } from './last-retry.ts';
-import { dryRun, FORCED, isIncluded, type Judged, PREDICTIONS } from './relaunch.ts';
-import { ID } from './selection.ts';
+import { readLastRetry, type RetryResult } from './last-retry.ts';
+import { dryRun, FORCEABLE_PREDICTIONS, isIncluded, type Prediction, PREDICTIONS } from './relaunch.ts';
+import { DEAD_LETTER_ID } from './selection.ts';
 
 export const MAX_EDITABLE_BYTES = 65_536;
 
@@ -38,7 +38,7 @@ export const ORIGIN_ATTRIBUTES: readonly string[] = [
 export const attributeLines = ({ attributes }: Pick<Message, 'attributes'>): readonly string[] =>
   Object.entries(without(attributes, ORIGIN_ATTRIBUTES)).map(([name, value]) => `${name}=${value}`);
 
-export function predictionText({ class: name, note }: Judged, lastError?: string): string {
+export function predictionText({ class: name, note }: Prediction, lastError?: string): string {
   if (name === 'invalid' || name === 'fails-again')
     return note === lastError
       ? 'Will fail again with the same error. Edit it first.'
@@ -47,7 +47,7 @@ export function predictionText({ class: name, note }: Judged, lastError?: string
 }
 
 async function readHistory({ records }: Desk, letter: DeadLetter) {
-  let message = await originalOf(records, letter);
+  let message = await readOriginalMessage(records, letter);
   const edits = [];
   for (const edit of letter.edits) {
     const before = new Map(Object.entries(message.attributes));
@@ -67,26 +67,26 @@ export const show = action({
   role: 'viewer',
   isLive: true,
   operand: 'id',
-  parameters: { id: ID },
+  parameters: { id: DEAD_LETTER_ID },
   async run(desk, { id }, actor) {
     const { value: letter, version } = await readDeadLetter(desk.records, id);
     const { message, edits } = await readHistory(desk, letter);
     const [{ class: name, note }, lastRetry] = await Promise.all([
       dryRun(desk, letter, message),
-      lastRetryOf(desk, letter, message),
+      readLastRetry(desk, letter, message),
     ]);
-    const mayEdit = seesData(actor) && hasRole(actor, 'editor');
-    const own = desk.description.functions.find(({ consumer }) => consumer === letter.consumer);
+    const mayEdit = canSeeData(actor) && hasRole(actor, 'editor');
+    const consumerConfig = desk.description.functions.find(({ consumer }) => consumer === letter.consumer);
     return {
-      ...summaryOf(letter),
+      ...summarizeDeadLetter(letter),
       version,
       relaunch: { class: name, note },
       lastRetry,
-      ...(seesData(actor) && { content: contentOf(message), edits }),
+      ...(canSeeData(actor) && { content: contentOf(message), edits }),
       ...(mayEdit && {
         editable: {
           data: editableText(message.data),
-          topic: name === 'no-topic' ? own?.sourceTopic : undefined,
+          topic: name === 'no-topic' ? consumerConfig?.sourceTopic : undefined,
         },
       }),
     };
@@ -114,7 +114,7 @@ export const show = action({
     const isRetried = state === 'relaunched' || state === 'settled';
     const mayRetry = isIncluded(relaunch, {}) || relaunch.class === 'delayed-again';
     const prediction =
-      relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME : predictionText(relaunch, letter.error);
+      relaunch.class === 'delayed-again' ? KEEPS_DUE_TIME_TEXT : predictionText(relaunch, letter.error);
     return [
       {
         kind: 'facts',
@@ -129,7 +129,7 @@ export const show = action({
             lastRetry?.deadLetter &&
               link('Open the new dead letter', 'dead-letters show', { id: lastRetry.deadLetter }),
           ],
-          ['State', isReplaced({ state, plan }) ? REPLACED : STATE_TEXTS[state]],
+          ['State', isReplaced({ state, plan }) ? REPLACED_TEXT : STATE_TEXTS[state]],
           isRetried ? ['Earlier error', `${letter.reason}: ${letter.error}`] : ['Error', letter.error],
           [
             'If you retry',
@@ -137,7 +137,7 @@ export const show = action({
           ],
         ],
       },
-      ...(isOpen ? retriesFor(relaunch, editable?.topic) : []).map(([text, options]) =>
+      ...(isOpen ? retryButtonsFor(relaunch, editable?.topic) : []).map(([text, options]) =>
         button(text, { by: 'retry', ...options }),
       ),
       isOpen && button('Discard', { by: 'discard' }),
@@ -164,7 +164,9 @@ export const show = action({
           ],
         },
       ...contentView(content),
-      isOpen && editable !== undefined && editable.data === undefined && { kind: 'text', text: NOT_EDITABLE },
+      isOpen &&
+        editable !== undefined &&
+        editable.data === undefined && { kind: 'text', text: NOT_EDITABLE_TEXT },
       ...editsView(edits),
       {
         kind: 'facts',
@@ -189,8 +191,8 @@ export const show = action({
   },
 });
 
-const KEEPS_DUE_TIME = 'Will be delivered at its original due time, or at once if that time has passed.';
-const NOT_EDITABLE =
+const KEEPS_DUE_TIME_TEXT = 'Will be delivered at its original due time, or at once if that time has passed.';
+const NOT_EDITABLE_TEXT =
   'Only the attributes can be edited: the data is larger than 64 KiB, is binary, or has control characters.';
 
 const STATE_TEXTS = {
@@ -200,7 +202,7 @@ const STATE_TEXTS = {
   discarded: 'discarded: Desk keeps this record for 90 days',
 } as const;
 
-const REPLACED = 'edited and retried as a copy: Desk keeps this original for 90 days';
+const REPLACED_TEXT = 'edited and retried as a copy: Desk keeps this original for 90 days';
 
 const HEADINGS = {
   succeeded: 'The retry succeeded in',
@@ -209,21 +211,24 @@ const HEADINGS = {
   failed: 'The retry failed in',
 } as const;
 
-const RESULTS = {
+const RESULT_CELLS = {
   succeeded: { text: 'Succeeded', tone: 'good' },
   sent: { text: 'Sent', tone: 'good' },
   waiting: { text: 'Waiting for the result', tone: 'warning' },
   failed: { text: 'Failed', tone: 'error' },
 } as const;
 
-const resultCell = ({ status }: RetryResult) => RESULTS[status];
+const resultCell = ({ status }: RetryResult) => RESULT_CELLS[status];
 
 /** The buttons that would send the message, with their options. */
-function retriesFor(judged: Judged, sourceTopic: string | undefined): readonly (readonly [string, Values])[] {
-  if (isIncluded(judged, {})) return [['Retry', {}]];
-  if (FORCED.includes(judged.class)) return [['Retry anyway', { force: true }]];
-  if (judged.class === 'late') return [['Retry out of order', { unordered: true }]];
-  if (judged.class === 'delayed-again')
+function retryButtonsFor(
+  prediction: Prediction,
+  sourceTopic: string | undefined,
+): readonly (readonly [string, Values])[] {
+  if (isIncluded(prediction, {})) return [['Retry', {}]];
+  if (FORCEABLE_PREDICTIONS.includes(prediction.class)) return [['Retry anyway', { force: true }]];
+  if (prediction.class === 'late') return [['Retry out of order', { unordered: true }]];
+  if (prediction.class === 'delayed-again')
     return [
       ['Retry', {}],
       ['Retry without the delay', { delay: 'drop' }],
@@ -237,11 +242,11 @@ const editsView = (edits: Awaited<ReturnType<typeof readHistory>>['edits']): Vie
     kind: 'table',
     title: 'Edits',
     columns: ['Attribute', 'Before', 'After', 'Plan'],
-    rows: edits.map((one) => [
-      one.name,
-      one.before ?? '(absent)',
-      one.after ?? '(absent)',
-      link(one.plan, 'plans show', { id: one.plan }),
+    rows: edits.map((change) => [
+      change.name,
+      change.before ?? '(absent)',
+      change.after ?? '(absent)',
+      link(change.plan, 'plans show', { id: change.plan }),
     ]),
     empty: '',
   },

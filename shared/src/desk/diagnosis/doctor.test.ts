@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { translate } from '../../postgres/errors.ts';
-import { judgeError } from './doctor.ts';
+import { translateError } from '../../postgres/errors.ts';
+import { errorToCheckResult } from './doctor.ts';
 
 const statusAfter = (code: string): string =>
-  judgeError(translate('a read', Object.assign(new Error('refused'), { code }))).status;
+  errorToCheckResult(translateError('a read', Object.assign(new Error('refused'), { code }))).status;
 
 test('a check is skipped if Postgres denies access to a table, but fails if it rejects the login', () => {
   assert.deepEqual(['42501', '28P01', '28000'].map(statusAfter), ['skipped', 'fail', 'fail']);

@@ -5,12 +5,20 @@ import { hashOf } from '../../core/hash.ts';
 import type { Message } from '../../core/message.ts';
 import type { AuditRecord } from '../core/audit.ts';
 import { rangeOf, type Records } from '../core/records.ts';
-import { type DeadLetter, isReplaced, originalOf, STATES } from '../dead-letters/dead-letter.ts';
+import {
+  type DeadLetter,
+  isReplaced,
+  readOriginalMessage,
+  DEAD_LETTER_STATES,
+} from '../dead-letters/dead-letter.ts';
 import type { Plan } from '../plans/plan.ts';
 import { isoTime, publishTimeOf } from './lookup.ts';
-import type { IsWanted } from './scans.ts';
+import type { MessageMatcher } from './scans.ts';
 
-export type FoundLetter = Pick<DeadLetter, 'id' | 'consumer' | 'state' | 'reason' | 'error' | 'attempts'> &
+export type FoundDeadLetter = Pick<
+  DeadLetter,
+  'id' | 'consumer' | 'state' | 'reason' | 'error' | 'attempts'
+> &
   Readonly<{
     publishedAt: string | undefined;
     firstSeenAt: string;
@@ -26,12 +34,12 @@ export type FoundLetter = Pick<DeadLetter, 'id' | 'consumer' | 'state' | 'reason
 
 /** Per key and state. */
 const MAX_BY_KEY = 5;
-export const SCANNED_LETTERS = 20;
+export const MAX_SCANNED_DEAD_LETTERS = 20;
 
 /** A dead letter is indexed by its `sequenceKey`, `scheduleKey` or `dedupId`, whichever it has first. */
-export async function findLettersByKey(records: Records, key: string): Promise<readonly FoundLetter[]> {
+export async function findLettersByKey(records: Records, key: string): Promise<readonly FoundDeadLetter[]> {
   const pages = await Promise.all(
-    STATES.map((state) =>
+    DEAD_LETTER_STATES.map((state) =>
       records.list<DeadLetter>('dead-letters', {
         ...rangeOf('byKey', `${state}/${hashOf(key)}/`),
         limit: MAX_BY_KEY,
@@ -41,37 +49,44 @@ export async function findLettersByKey(records: Records, key: string): Promise<r
   );
   const letters = pages.flatMap(({ items }) => items.map(({ value }) => value));
   return Promise.all(
-    letters.map(async (letter) => describe(records, letter, await readSmall(records, letter))),
+    letters.map(async (letter) =>
+      describeDeadLetter(records, letter, await readSinglePartMessage(records, letter)),
+    ),
   );
 }
 
 /** Searches the newest open dead letters, for a message that is indexed by another of its keys. */
-export async function scanLetters(records: Records, isWanted: IsWanted): Promise<readonly FoundLetter[]> {
-  const query = { ...rangeOf('byTime', 'open/'), limit: SCANNED_LETTERS, isDescending: true };
+export async function scanLetters(
+  records: Records,
+  matches: MessageMatcher,
+): Promise<readonly FoundDeadLetter[]> {
+  const query = { ...rangeOf('byTime', 'open/'), limit: MAX_SCANNED_DEAD_LETTERS, isDescending: true };
   const { items } = await records.list<DeadLetter>('dead-letters', query);
   const found = await Promise.all(
     items.map(async ({ value: letter }) => {
-      const message = await readSmall(records, letter);
-      return message !== undefined && isWanted(message) ? [await describe(records, letter, message)] : [];
+      const message = await readSinglePartMessage(records, letter);
+      return message !== undefined && matches(message)
+        ? [await describeDeadLetter(records, letter, message)]
+        : [];
     }),
   );
   return found.flat();
 }
 
 /** Skips a message that is stored in several parts or is damaged. Its dead letter is still reported. */
-async function readSmall(records: Records, letter: DeadLetter): Promise<Message | undefined> {
+async function readSinglePartMessage(records: Records, letter: DeadLetter): Promise<Message | undefined> {
   if (letter.parts.length > 0) return undefined;
-  return originalOf(records, letter).catch((error: unknown) => {
+  return readOriginalMessage(records, letter).catch((error: unknown) => {
     if (error instanceof PermanentError) return undefined;
     throw error;
   });
 }
 
-async function describe(
+async function describeDeadLetter(
   records: Records,
   letter: DeadLetter,
   message: Message | undefined,
-): Promise<FoundLetter> {
+): Promise<FoundDeadLetter> {
   const { id, consumer, state, reason, error, attempts } = letter;
   return {
     id,
@@ -91,7 +106,10 @@ async function describe(
 }
 
 /** A bulk change is audited under its plan, and a single change under the dead letter. */
-async function readLastChange(records: Records, { id, plan }: DeadLetter): Promise<FoundLetter['changed']> {
+async function readLastChange(
+  records: Records,
+  { id, plan }: DeadLetter,
+): Promise<FoundDeadLetter['changed']> {
   for (const target of plan === undefined ? [id] : [plan, id]) {
     const query = { ...rangeOf('byKey', `${hashOf(target)}/`), limit: 5 };
     const { items } = await records.list<AuditRecord>('audit', { ...query, isDescending: true });
@@ -103,7 +121,7 @@ async function readLastChange(records: Records, { id, plan }: DeadLetter): Promi
   return stored && { at: isoTime(stored.draftedAtMs), by: stored.draftedBy, plan };
 }
 
-const isCopyOf = (copy: FoundLetter, original: FoundLetter): boolean =>
+const isCopyOf = (copy: FoundDeadLetter, original: FoundDeadLetter): boolean =>
   original.isReplaced &&
   !copy.isReplaced &&
   copy.consumer === original.consumer &&
@@ -112,7 +130,7 @@ const isCopyOf = (copy: FoundLetter, original: FoundLetter): boolean =>
   copy.number === original.number;
 
 /** An edited copy and its original are one message to the user, and only the copy has its current state. */
-export const mergeEditedCopies = (letters: readonly FoundLetter[]): readonly FoundLetter[] =>
+export const mergeEditedCopies = (letters: readonly FoundDeadLetter[]): readonly FoundDeadLetter[] =>
   letters
     .filter((original) => !letters.some((copy) => isCopyOf(copy, original)))
     .map((copy) =>

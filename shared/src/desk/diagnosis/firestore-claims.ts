@@ -8,72 +8,79 @@ import { toMilliseconds } from '../../core/duration.ts';
 import { type Environment, optional } from '../../environment/index.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import {
-  CALL_MS,
-  notReadable,
+  CLAIM_READ_TIMEOUT_MS,
+  notReadableError,
   type ReadStores,
-  type SeenClaim,
+  type ObservedClaim,
   settingOf,
-  unrecognised,
+  unrecognisedRecordError,
 } from '../core/deployment.ts';
 
 type Closable = Readonly<{ close(): Promise<void> }>;
 
 /** `environment` holds Desk's own variables, including `REDIS_URL` and `POSTGRES_URL`. */
-export function claimReaders(environment: Environment, clock: Clock) {
-  const opened: Closable[] = [];
-  const connection = <Client extends Closable>(variable: string, open: (url: string) => Promise<Client>) =>
+export function createClaimReaders(environment: Environment, clock: Clock) {
+  const openClients: Closable[] = [];
+  const lazyConnection = <Client extends Closable>(
+    variable: string,
+    open: (url: string) => Promise<Client>,
+  ) =>
     loadOnce(async () => {
       const url = optional(environment, variable);
-      if (url === undefined) throw notReadable(`Set ${variable} so that Desk can read these claims.`);
+      if (url === undefined) throw notReadableError(`Set ${variable} so that Desk can read these claims.`);
       const client = await open(url);
-      opened.push(client);
+      openClients.push(client);
       return client;
     });
-  const redis = connection('REDIS_URL', async (url) =>
+  const redis = lazyConnection('REDIS_URL', async (url) =>
     (await import('./redis-claims.ts')).openRedis(url, clock),
   );
-  const postgres = connection('POSTGRES_URL', async (url) =>
+  const postgres = lazyConnection('POSTGRES_URL', async (url) =>
     (await import('./postgres-claims.ts')).openPostgres(url, clock),
   );
   return {
-    of: (described: DescribedFunction, firestore: Firestore): Pick<ReadStores, 'claim' | 'redis'> => ({
+    of: (consumerConfig: DescribedFunction, firestore: Firestore): Pick<ReadStores, 'claim' | 'redis'> => ({
       async claim(key) {
-        const store = described.claims?.store ?? 'firestore';
-        if (store === 'firestore') return readDocument(firestore, described, key, clock);
-        return (await { redis, postgres }[store]()).claim(described, key);
+        const store = consumerConfig.claims?.store ?? 'firestore';
+        if (store === 'firestore') return readDocument(firestore, consumerConfig, key, clock);
+        return (await { redis, postgres }[store]()).claim(consumerConfig, key);
       },
-      redis: async () => (await redis()).state(described),
+      redis: async () => (await redis()).state(consumerConfig),
     }),
-    close: () => Promise.all(opened.map((client) => client.close())),
+    close: () => Promise.all(openClients.map((client) => client.close())),
   };
 }
 
 async function readDocument(
   firestore: Firestore,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   key: string,
   clock: Clock,
-): Promise<SeenClaim | undefined> {
+): Promise<ObservedClaim | undefined> {
   const documents = firestoreDocuments(
-    firestore.collection(`${described.firestore.collectionPrefix}-claims`),
+    firestore.collection(`${consumerConfig.firestore.collectionPrefix}-claims`),
     clock,
   );
-  const found = await claimBudget(clock, CALL_MS, 'the read of a claim')(() => documents.read(key));
-  if (found.kind === 'absent') return undefined;
-  if (found.kind === 'unrecognised') throw unrecognised(found.what);
-  const { sinceMs, leaseMs, nonce, ...kept } = found.record;
-  const ageMs = found.readAtMs - sinceMs;
-  if (kept.state === 'done') {
+  const document = await claimBudget(
+    clock,
+    CLAIM_READ_TIMEOUT_MS,
+    'the read of a claim',
+  )(() => documents.read(key));
+  if (document.kind === 'absent') return undefined;
+  if (document.kind === 'unrecognised') throw unrecognisedRecordError(document.what);
+  const { sinceMs, leaseMs, nonce, ...claimFields } = document.record;
+  const ageMs = document.readAtMs - sinceMs;
+  if (claimFields.state === 'done') {
     return {
-      ...kept,
+      ...claimFields,
       doneAtMs: sinceMs,
-      leftMs: toMilliseconds(settingOf(described, 'DEDUP_RETENTION')) - ageMs,
+      leftMs: toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION')) - ageMs,
     };
   }
   // The token is the revision that the claim wrote, and a renewal writes another.
   return {
-    ...kept,
+    ...claimFields,
     leftMs: leaseMs - ageMs,
-    ...(nonce === 0 && { fencingToken: documents.tokenOf(found.revision) }),
+    ...(nonce === 0 && { fencingToken: documents.tokenOf(document.revision) }),
   };
 }

@@ -3,10 +3,10 @@
  * If a store fails, only its own consumer is reported as `unknown`.
  */
 import { formatDuration, toMilliseconds } from '../../core/duration.ts';
-import { refusedAs, textOf } from '../../core/errors.ts';
+import { describedOptionError, textOf } from '../../core/errors.ts';
 import { claimKey } from '../../dedup/identity.ts';
 import { streamRef } from '../../order/options.ts';
-import { hasLiveLease, isPerhapsJoined, isSkipped, pendingError } from '../../order/stream-state.ts';
+import { hasLiveLease, mayBeInMergedRange, isSkipped, pendingError } from '../../order/stream-state.ts';
 import { latestRecordId } from '../../policies/latest/store.ts';
 import { originMsOf } from '../../publish/origin.ts';
 import { type Entry, type EntryState, entryId } from '../../schedules/entry.ts';
@@ -27,7 +27,7 @@ export type Identifier = Readonly<{
 }>;
 
 /** Exactly one identifier. Without `consumer`, every consumer is searched. */
-export type Question = Identifier & Readonly<{ consumer?: string | undefined }>;
+export type LookupQuery = Identifier & Readonly<{ consumer?: string | undefined }>;
 
 /** Times are in RFC 3339. */
 export type Status = Readonly<{
@@ -63,26 +63,30 @@ export type Status = Readonly<{
 }>;
 
 /** `foundBy` is the identifier under which the store was read. */
-export type Answer = Status & Readonly<{ consumer: string; foundBy: Identifier }>;
+export type ConsumerStatus = Status & Readonly<{ consumer: string; foundBy: Identifier }>;
 
 export const IDENTIFIERS = ['dedupId', 'messageId', 'sequenceKey', 'scheduleKey', 'latestKey'] as const;
 
 /** Takes one to three reads per consumer. Rejects with ConfigError unless the question has exactly one identifier. */
 export async function lookUp(
   deployment: Deployment,
-  { consumer, ...foundBy }: Question,
-): Promise<Readonly<{ answers: readonly Answer[] }>> {
-  const given = IDENTIFIERS.filter((name) => foundBy[name] !== undefined);
-  if (given.length !== 1)
-    throw refusedAs('The identifier', given.join(' and ') || 'missing', `one of ${IDENTIFIERS.join(', ')}`);
+  { consumer, ...foundBy }: LookupQuery,
+): Promise<Readonly<{ answers: readonly ConsumerStatus[] }>> {
+  const providedIdentifiers = IDENTIFIERS.filter((name) => foundBy[name] !== undefined);
+  if (providedIdentifiers.length !== 1)
+    throw describedOptionError(
+      'The identifier',
+      providedIdentifiers.join(' and ') || 'missing',
+      `one of ${IDENTIFIERS.join(', ')}`,
+    );
   if ((foundBy.number === undefined) !== (foundBy.sequenceKey === undefined)) {
     const accepted = 'both sequenceKey and number, or neither';
-    throw refusedAs('number', String(foundBy.number ?? 'missing'), accepted);
+    throw describedOptionError('number', String(foundBy.number ?? 'missing'), accepted);
   }
   const answers = await Promise.all(
-    functionsOf(deployment.description, consumer).map(async (described) => {
-      const status = await readStatus(deployment, described, foundBy)?.catch(unknownStatus);
-      return status === undefined ? [] : [{ consumer: described.consumer, ...status, foundBy }];
+    functionsOf(deployment.description, consumer).map(async (consumerConfig) => {
+      const status = await readStatus(deployment, consumerConfig, foundBy)?.catch(unknownStatus);
+      return status === undefined ? [] : [{ consumer: consumerConfig.consumer, ...status, foundBy }];
     }),
   );
   return { answers: answers.flat() };
@@ -93,16 +97,18 @@ export const unknownStatus = (error: unknown): Status => ({ state: 'unknown', te
 /** Returns undefined if the consumer keeps no records of that kind. */
 function readStatus(
   deployment: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   { dedupId, messageId, sequenceKey, number = 1, scheduleKey, latestKey }: Identifier,
 ): Promise<Status> | undefined {
-  const { claims, streams, delays } = described;
-  if (claims && dedupId !== undefined) return readClaim(deployment, described, 'dedupId', dedupId);
-  if (claims && messageId !== undefined) return readClaim(deployment, described, 'messageId', messageId);
-  if (streams && sequenceKey !== undefined) return readNumber(deployment, described, sequenceKey, number);
+  const { claims, streams, delays } = consumerConfig;
+  if (claims && dedupId !== undefined) return readClaim(deployment, consumerConfig, 'dedupId', dedupId);
+  if (claims && messageId !== undefined) return readClaim(deployment, consumerConfig, 'messageId', messageId);
+  if (streams && sequenceKey !== undefined)
+    return readStreamMessageStatus(deployment, consumerConfig, sequenceKey, number);
   if (delays && delays.ledger !== 'off' && scheduleKey !== undefined)
-    return readSchedule(deployment, described, scheduleKey);
-  if (latestKey !== undefined && usesLatest(described)) return readVersion(deployment, described, latestKey);
+    return readSchedule(deployment, consumerConfig, scheduleKey);
+  if (latestKey !== undefined && usesLatest(consumerConfig))
+    return readVersion(deployment, consumerConfig, latestKey);
   return undefined;
 }
 
@@ -115,93 +121,98 @@ export const timeText = (ms: number): string => `${isoTime(ms).slice(0, 19).repl
 export const publishTimeOf = ({ attributes, publishTime }: Message): string =>
   isoTime(originMsOf(attributes) ?? publishTime.getTime());
 
-export const retentionOf = (described: DescribedFunction): number =>
-  toMilliseconds(settingOf(described, 'DEDUP_RETENTION'));
+export const retentionOf = (consumerConfig: DescribedFunction): number =>
+  toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION'));
 
-const DUPLICATES =
+const DUPLICATES_NOTE =
   'Later copies are dropped and leave no record; they appear only in the log, at debug level.';
 
 async function readClaim(
   { storesOf, clock }: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   kind: 'dedupId' | 'messageId',
   value: string,
 ): Promise<Status> {
-  const retentionMs = retentionOf(described);
-  const seen = await storesOf(described).claim(claimKey(described, kind, value));
-  if (seen === undefined) {
+  const retentionMs = retentionOf(consumerConfig);
+  const claim = await storesOf(consumerConfig).claim(claimKey(consumerConfig, kind, value));
+  if (claim === undefined) {
     const text = `It has not arrived, has not succeeded yet, or was handled more than ${formatDuration(retentionMs)} ago.`;
     return { state: 'no record', text };
   }
-  const { state, leftMs, doneAtMs, fingerprint: _fingerprint, ...kept } = seen;
+  const { state, leftMs, doneAtMs, fingerprint: _fingerprint, ...claimFields } = claim;
   const untilMs = clock.now() + leftMs;
-  const facts = { ...kept, countsUntil: isoTime(untilMs) };
+  const details = { ...claimFields, countsUntil: isoTime(untilMs) };
   if (state === 'claimed') {
     return leftMs > 0
-      ? { state: 'in progress', text: 'The handler is running now.', ...facts }
+      ? { state: 'in progress', text: 'The handler is running now.', ...details }
       : {
           state: 'interrupted',
           text: 'The handler did not finish, so the next delivery runs it again.',
-          ...facts,
+          ...details,
         };
   }
   // Redis and Postgres store only when a record expires.
   const handledMs = doneAtMs ?? untilMs - retentionMs;
-  const handled = `It was first handled at ${timeText(handledMs)}`;
-  const done = { doneAt: isoTime(handledMs), ...facts };
+  const handledText = `It was first handled at ${timeText(handledMs)}`;
+  const doneDetails = { doneAt: isoTime(handledMs), ...details };
   return leftMs > 0
-    ? { state: 'done', text: `${handled}. ${DUPLICATES}`, ...done }
+    ? { state: 'done', text: `${handledText}. ${DUPLICATES_NOTE}`, ...doneDetails }
     : {
         state: 'expired',
-        text: `${handled}, but the record has expired, so a copy would run again.`,
-        ...done,
+        text: `${handledText}, but the record has expired, so a copy would run again.`,
+        ...doneDetails,
       };
 }
 
 async function readVersion(
   { storesOf, clock }: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   key: string,
 ): Promise<Status> {
-  const { latest } = storesOf(described);
-  if (latest === undefined) throw new Error(`The stores of ${described.consumer} have no newest-wins store.`);
-  const found = await latest.read(latestRecordId(described.consumer, key));
-  if (found === undefined)
+  const { latest } = storesOf(consumerConfig);
+  if (latest === undefined)
+    throw new Error(`The stores of ${consumerConfig.consumer} have no newest-wins store.`);
+  const stored = await latest.read(latestRecordId(consumerConfig.consumer, key));
+  if (stored === undefined)
     return { state: 'no record', text: 'No version of this key has started within the retention period.' };
-  const { state, version, messageId, owner, leaseMs, retentionMs } = found.record;
-  const writtenMs = clock.now() - found.ageMs;
-  const isLeased = state === 'running' && found.ageMs < leaseMs;
+  const { state, version, messageId, owner, leaseMs, retentionMs } = stored.record;
+  const writtenMs = clock.now() - stored.ageMs;
+  const isLeased = state === 'running' && stored.ageMs < leaseMs;
   const countsUntil = isoTime(writtenMs + (isLeased ? leaseMs : retentionMs));
-  const facts = {
+  const details = {
     version,
     messageId,
     owner,
     countsUntil,
     ...(state === 'done' && { doneAt: isoTime(writtenMs) }),
   };
-  if (found.ageMs >= retentionMs)
-    return { state: 'expired', text: 'The retention period has ended, so any version would run.', ...facts };
+  if (stored.ageMs >= retentionMs)
+    return {
+      state: 'expired',
+      text: 'The retention period has ended, so any version would run.',
+      ...details,
+    };
   if (state === 'done')
-    return { state, text: `Version ${version} is done, so only a newer version runs.`, ...facts };
+    return { state, text: `Version ${version} is done, so only a newer version runs.`, ...details };
   if (isLeased)
     return {
       state: 'in progress',
       text: `Version ${version} is running, and newer versions wait.`,
-      ...facts,
+      ...details,
     };
   const text = `Version ${version} did not finish. It can run again, but no older version can.`;
-  return { state: 'interrupted', text, ...facts };
+  return { state: 'interrupted', text, ...details };
 }
 
-async function readNumber(
+async function readStreamMessageStatus(
   { storesOf }: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   key: string,
   number: number,
 ): Promise<Status> {
-  const { streams } = storesOf(described);
-  const streamScope = described.streams?.scope ?? 'source';
-  const ref = streamRef({ streamScope }, described.consumer, described.source, key);
+  const { streams } = storesOf(consumerConfig);
+  const streamScope = consumerConfig.streams?.scope ?? 'source';
+  const ref = streamRef({ streamScope }, consumerConfig.consumer, consumerConfig.source, key);
   // In this order, a message that is released between the two reads is reported as done.
   const [held] = await streams.held(ref, number, 1);
   const { state, nowMs } = await streams.read(ref);
@@ -209,23 +220,27 @@ async function readNumber(
   const { last, lease, blocked, waitingSince, attempts } = state;
   const next = last + 1;
   const subject = `Message ${number} of stream ${key}`;
-  if (isPerhapsJoined(state, number))
+  if (mayBeInMergedRange(state, number))
     return {
       state: 'unknown',
       text: `${subject} was handled or skipped; the stream no longer records which.`,
     };
-  if (isSkipped(state, number) || number < Number(described.environment['ORDER_START']))
+  if (isSkipped(state, number) || number < Number(consumerConfig.environment['ORDER_START']))
     return { state: 'not delivered', text: `${subject} was skipped.` };
-  if (number <= last) return { state: 'done', text: `${subject} is done. ${DUPLICATES}` };
+  if (number <= last) return { state: 'done', text: `${subject} is done. ${DUPLICATES_NOTE}` };
   if (blocked !== null && number === next) {
     const text = `${subject} failed with ${blocked.code}: ${blocked.text}`;
     return { state: 'blocked', text, since: isoTime(blocked.atMs) };
   }
   if (lease !== null && number <= lease.to) {
-    const facts = { owner: lease.owner, countsUntil: isoTime(lease.untilMs) };
+    const details = { owner: lease.owner, countsUntil: isoTime(lease.untilMs) };
     return hasLiveLease(state, nowMs)
-      ? { state: 'in progress', text: `${subject} is being handled now.`, ...facts }
-      : { state: 'interrupted', text: `${subject} did not finish, so the next sweep retries it.`, ...facts };
+      ? { state: 'in progress', text: `${subject} is being handled now.`, ...details }
+      : {
+          state: 'interrupted',
+          text: `${subject} did not finish, so the next sweep retries it.`,
+          ...details,
+        };
   }
   if (held?.number !== number)
     return {
@@ -251,9 +266,9 @@ async function readNumber(
         state: 'waiting',
         text: `${subject} is next. It runs at the consumer's next sweep, normally within a minute.`,
       };
-    const why =
+    const reason =
       attempts > 0 ? `message ${next} failed and will be retried` : 'it runs after the earlier messages';
-    return { state: 'waiting', text: `${subject} is held; ${why}.` };
+    return { state: 'waiting', text: `${subject} is held; ${reason}.` };
   }
   const gap = { from: next, to: first.number - 1 };
   return {
@@ -271,7 +286,7 @@ export function delayedStatus(dueMs: number, nowMs: number): Status {
     : { ...status, text: `It is delayed until ${timeText(dueMs)}.` };
 }
 
-const SCHEDULES: Readonly<Record<EntryState, Status>> = {
+const SCHEDULE_STATUSES: Readonly<Record<EntryState, Status>> = {
   unscheduled: { state: 'waiting', text: 'It is recorded, but has no task yet.' },
   scheduled: { state: 'waiting', text: 'It is waiting for its due time.' },
   firing: { state: 'in progress', text: 'Its delay has ended, and it is being published.' },
@@ -283,11 +298,11 @@ const SCHEDULES: Readonly<Record<EntryState, Status>> = {
 
 export function scheduleStatus(entry: Entry, nowMs: number): Status {
   const { state, dueTimeMs, burstDeadlineMs, delayed, atMs } = entry;
-  const isDelayed = SCHEDULES[state].state === 'waiting' && dueTimeMs !== undefined;
+  const isDelayed = SCHEDULE_STATUSES[state].state === 'waiting' && dueTimeMs !== undefined;
   // A schedule that was just moved to the present has no task yet, and is not overdue.
   const isReady = state === 'unscheduled' && (dueTimeMs ?? 0) < nowMs;
   return {
-    ...(isDelayed && !isReady ? delayedStatus(dueTimeMs, nowMs) : SCHEDULES[state]),
+    ...(isDelayed && !isReady ? delayedStatus(dueTimeMs, nowMs) : SCHEDULE_STATUSES[state]),
     ...(state === 'delivered' ? { doneAt: isoTime(atMs) } : { since: isoTime(atMs) }),
     ...(delayed && { publishedAt: publishTimeOf(delayed.message) }),
     ...(dueTimeMs !== undefined && { dueAt: isoTime(dueTimeMs) }),
@@ -297,11 +312,11 @@ export function scheduleStatus(entry: Entry, nowMs: number): Status {
 
 async function readSchedule(
   { storesOf, clock }: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   key: string,
 ): Promise<Status> {
-  const { consumer, source } = described;
-  const { entry } = await storesOf(described).ledger.read(entryId({ consumer, source, key }));
+  const { consumer, source } = consumerConfig;
+  const { entry } = await storesOf(consumerConfig).ledger.read(entryId({ consumer, source, key }));
   return entry === undefined
     ? { state: 'no record', text: 'It has not arrived, or its schedule ended more than 32 days ago.' }
     : scheduleStatus(entry, clock.now());

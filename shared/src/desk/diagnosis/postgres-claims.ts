@@ -5,15 +5,15 @@ import { ROW_VERSION } from '../../dedup/row-claims.ts';
 import { optional } from '../../environment/index.ts';
 import { connectionsOf, jsonOf } from '../../postgres/connection.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { CALL_MS, type SeenClaim, unrecognised } from '../core/deployment.ts';
+import { CLAIM_READ_TIMEOUT_MS, type ObservedClaim, unrecognisedRecordError } from '../core/deployment.ts';
 
 export function openPostgres(connectionString: string, clock: Clock) {
-  const pool = new Pool({ connectionString, max: 2, connectionTimeoutMillis: CALL_MS });
+  const pool = new Pool({ connectionString, max: 2, connectionTimeoutMillis: CLAIM_READ_TIMEOUT_MS });
   // The pool replaces an idle connection that broke.
   pool.on('error', () => undefined);
-  const { query } = connectionsOf(pool, clock, CALL_MS);
+  const { query } = connectionsOf(pool, clock, CLAIM_READ_TIMEOUT_MS);
   return {
-    async claim({ environment }: DescribedFunction, key: string): Promise<SeenClaim | undefined> {
+    async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
       const schema = escapeIdentifier(optional(environment, 'POSTGRES_SCHEMA') ?? 'claims');
       const statement = `
         select json_build_object('v', v, 'state', (array['claimed', 'done'])[state], 'owner', owner,
@@ -22,8 +22,8 @@ export function openPostgres(connectionString: string, clock: Clock) {
         from ${schema}.claim where key = $1 and state <> 0`;
       const [row] = await query('the read of a claim', statement, [key]);
       if (row === undefined) return undefined;
-      const { v, ...claim } = jsonOf<SeenClaim & Readonly<{ v: number }>>(row, 'answer');
-      if (v !== ROW_VERSION) throw unrecognised(`format version ${String(v)}`);
+      const { v, ...claim } = jsonOf<ObservedClaim & Readonly<{ v: number }>>(row, 'answer');
+      if (v !== ROW_VERSION) throw unrecognisedRecordError(`format version ${String(v)}`);
       return claim;
     },
     close: (): Promise<void> => pool.end(),

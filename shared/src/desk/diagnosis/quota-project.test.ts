@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judgeError } from './doctor.ts';
+import { errorToCheckResult } from './doctor.ts';
 import { sendWithQuotaProject } from './quota-project.ts';
 import { googleCloud } from './rest-cloud.ts';
 
@@ -20,7 +20,7 @@ async function read(login: string | undefined, denials: Readonly<Record<string, 
   );
   const { status, text, remedy } = await googleCloud(send)
     .read('policy', 'projects/shop')
-    .then(() => ({ status: 'ok', text: '', remedy: '' }), judgeError);
+    .then(() => ({ status: 'ok', text: '', remedy: '' }), errorToCheckResult);
   return { outcome: `${charged.join(', ')}: ${status}`, report: `${text} ${remedy}` };
 }
 

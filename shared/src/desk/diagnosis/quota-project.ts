@@ -6,7 +6,7 @@ import { unlessAborted } from '../../async/time-limit.ts';
 import { propertyOf } from '../../core/shown-value.ts';
 import { reasonsOf, type Send } from './rest-cloud.ts';
 
-const QUOTA_PROJECT = 'x-goog-user-project';
+const QUOTA_PROJECT_HEADER = 'x-goog-user-project';
 
 /**
  * Sends a request with the caller's credentials, and with `project` in place of their quota project. Naming a project
@@ -19,23 +19,25 @@ export function sendWithQuotaProject(
   fetchUrl: (url: string, request: RequestInit) => Promise<Response> = fetch,
 ): Send {
   return async (url, request) => {
-    const own = new Headers(await unlessAborted(request.signal, () => getHeaders(url)));
-    if (request.body !== undefined) own.set('content-type', 'application/json');
-    const named = new Headers(own);
-    named.set(QUOTA_PROJECT, project);
+    const credentialHeaders = new Headers(await unlessAborted(request.signal, () => getHeaders(url)));
+    if (request.body !== undefined) credentialHeaders.set('content-type', 'application/json');
+    const projectHeaders = new Headers(credentialHeaders);
+    projectHeaders.set(QUOTA_PROJECT_HEADER, project);
     const send = (headers: Headers): Promise<Response> => fetchUrl(url, { ...request, headers });
 
-    const isNamedFirst = own.has(QUOTA_PROJECT);
-    const first = await send(isNamedFirst ? named : own);
-    if (first.status !== 403 || own.get(QUOTA_PROJECT) === project) return first;
-    const second = await send(isNamedFirst ? own : named);
+    const triesProjectFirst = credentialHeaders.has(QUOTA_PROJECT_HEADER);
+    const first = await send(triesProjectFirst ? projectHeaders : credentialHeaders);
+    if (first.status !== 403 || credentialHeaders.get(QUOTA_PROJECT_HEADER) === project) return first;
+    const second = await send(triesProjectFirst ? credentialHeaders : projectHeaders);
     if (second.status !== 403) return second;
     // Both were denied. The error about the deployment's project is more useful, unless the caller may not name it.
-    const [ofNamed, ofOwn] = isNamedFirst ? [first, second] : [second, first];
-    const body: unknown = await ofNamed
+    const [projectResponse, credentialResponse] = triesProjectFirst ? [first, second] : [second, first];
+    const body: unknown = await projectResponse
       .clone()
       .json()
       .catch(() => ({}));
-    return reasonsOf(propertyOf(body, 'error')).includes('USER_PROJECT_DENIED') ? ofOwn : ofNamed;
+    return reasonsOf(propertyOf(body, 'error')).includes('USER_PROJECT_DENIED')
+      ? credentialResponse
+      : projectResponse;
   };
 }

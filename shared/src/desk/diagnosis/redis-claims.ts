@@ -5,21 +5,30 @@ import { redisCalls } from '../../dedup/redis/calls.ts';
 import { connectRedis } from '../../dedup/redis/connection.ts';
 import { readInfo } from '../../dedup/redis/info.ts';
 import { fingerprintOf, recordKey } from '../../dedup/redis/records.ts';
-import { LOOK } from '../../dedup/redis/scripts.ts';
+import { INSPECT } from '../../dedup/redis/scripts.ts';
 import { redisNames } from '../../environment/index.ts';
 import type { DescribedFunction } from '../core/description.ts';
-import { CALL_MS, type RedisState, type SeenClaim, unrecognised } from '../core/deployment.ts';
+import {
+  CLAIM_READ_TIMEOUT_MS,
+  type RedisState,
+  type ObservedClaim,
+  unrecognisedRecordError,
+} from '../core/deployment.ts';
 
 export function openRedis(url: string, clock: Clock) {
   // Each call reports a lost connection by itself.
-  const connection = connectRedis(url, { callTimeout: `${CALL_MS}ms`, clock, onError: () => undefined });
+  const connection = connectRedis(url, {
+    callTimeout: `${CLAIM_READ_TIMEOUT_MS}ms`,
+    clock,
+    onError: () => undefined,
+  });
   return {
-    async claim({ environment }: DescribedFunction, key: string): Promise<SeenClaim | undefined> {
-      const call = redisCalls(await connection.client(), clock, CALL_MS);
-      const reply = await call(LOOK, [], recordKey(redisNames(environment).prefix, key), '');
+    async claim({ environment }: DescribedFunction, key: string): Promise<ObservedClaim | undefined> {
+      const call = redisCalls(await connection.client(), clock, CLAIM_READ_TIMEOUT_MS);
+      const reply = await call(INSPECT, [], recordKey(redisNames(environment).prefix, key), '');
       const [form, first = '', second = '', third = ''] = (reply as readonly unknown[]).map(String);
       if (form === 'absent') return undefined;
-      if (form === 'unrecognised') throw unrecognised(first);
+      if (form === 'unrecognised') throw unrecognisedRecordError(first);
       const leftMs = Number(first);
       if (form === 'claimed') return { state: 'claimed', leftMs, owner: second, fencingToken: third };
       const fingerprint = form === 'packed' ? fingerprintOf(second) : second;
@@ -27,13 +36,13 @@ export function openRedis(url: string, clock: Clock) {
     },
     async state({ environment }: DescribedFunction): Promise<RedisState> {
       const redis = await connection.client();
-      const within = claimBudget(clock, CALL_MS, 'Redis');
-      const [info, marked] = await within(() =>
+      const withinTimeout = claimBudget(clock, CLAIM_READ_TIMEOUT_MS, 'Redis');
+      const [info, markerValue] = await withinTimeout(() =>
         Promise.all([readInfo(redis, 'default'), redis.get(redisNames(environment).marker)]),
       );
       return {
         info,
-        markedAtMs: marked === null ? undefined : Date.parse(marked),
+        markedAtMs: markerValue === null ? undefined : Date.parse(markerValue),
       };
     },
     close: async (): Promise<void> => connection.close(),

@@ -5,7 +5,7 @@
 import { storeUnavailable } from '../../core/errors.ts';
 import { propertyOf } from '../../core/shown-value.ts';
 import type { Cloud, FailingMessage, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
-import { idOf, notReadable, switchedOff } from '../core/deployment.ts';
+import { idOf, notReadableError, serviceDisabledError } from '../core/deployment.ts';
 
 /** `fetch`, with the caller's credentials where the server needs them. A body is JSON. */
 export type Send = (
@@ -13,50 +13,53 @@ export type Send = (
   request: Readonly<{ method: string; signal: AbortSignal; body?: string }>,
 ) => Promise<Response>;
 
-type Call = readonly [method: 'GET' | 'POST', url: string, body?: object];
+type ApiRequest = readonly [method: 'GET' | 'POST', url: string, body?: object];
 type Body = Readonly<Record<string, unknown>>;
 
-const CALL_MS = 10_000;
-const google = (api: string, path: string): string => `https://${api}.googleapis.com/${path}`;
-const OWN_SETTINGS = encodeURIComponent('indexConfig.usesAncestorConfig=false OR ttlConfig:*');
+const REQUEST_TIMEOUT_MS = 10_000;
+const googleApiUrl = (api: string, path: string): string => `https://${api}.googleapis.com/${path}`;
+const FIELD_OVERRIDES_FILTER = encodeURIComponent('indexConfig.usesAncestorConfig=false OR ttlConfig:*');
 const WITH_CONDITIONS = { options: { requestedPolicyVersion: 3 } };
 
-const CALLS: Readonly<Record<keyof Resources, (name: string) => Call>> = {
-  subscription: (name) => ['GET', google('pubsub', `v1/${name}`)],
-  subscriptions: (name) => ['GET', google('pubsub', `v1/${name}/subscriptions`)],
-  snapshots: (name) => ['GET', google('pubsub', `v1/${name}/snapshots`)],
-  queue: (name) => ['GET', google('cloudtasks', `v2/${name}`)],
-  job: (name) => ['GET', google('cloudscheduler', `v1/${name}`)],
-  application: (name) => ['GET', google('appengine', `v1/${name}`)],
-  version: (name) => ['GET', google('appengine', `v1/${name}?view=FULL`)],
-  service: (name) => ['GET', google('run', `v2/${name}`)],
-  database: (name) => ['GET', google('firestore', `v1/${name}`)],
+const REQUESTS: Readonly<Record<keyof Resources, (name: string) => ApiRequest>> = {
+  subscription: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}`)],
+  subscriptions: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}/subscriptions`)],
+  snapshots: (name) => ['GET', googleApiUrl('pubsub', `v1/${name}/snapshots`)],
+  queue: (name) => ['GET', googleApiUrl('cloudtasks', `v2/${name}`)],
+  job: (name) => ['GET', googleApiUrl('cloudscheduler', `v1/${name}`)],
+  application: (name) => ['GET', googleApiUrl('appengine', `v1/${name}`)],
+  version: (name) => ['GET', googleApiUrl('appengine', `v1/${name}?view=FULL`)],
+  service: (name) => ['GET', googleApiUrl('run', `v2/${name}`)],
+  database: (name) => ['GET', googleApiUrl('firestore', `v1/${name}`)],
   fields: (name) => [
     'GET',
-    google('firestore', `v1/${name}/collectionGroups/-/fields?filter=${OWN_SETTINGS}`),
+    googleApiUrl('firestore', `v1/${name}/collectionGroups/-/fields?filter=${FIELD_OVERRIDES_FILTER}`),
   ],
-  alerts: (name) => ['GET', google('monitoring', `v3/${name}/alertPolicies`)],
+  alerts: (name) => ['GET', googleApiUrl('monitoring', `v3/${name}/alertPolicies`)],
   policy(name) {
     const path = `${name}:getIamPolicy`;
     const collection = name.split('/').at(-2);
     if (collection === 'projects')
-      return ['POST', google('cloudresourcemanager', `v1/${path}`), WITH_CONDITIONS];
-    if (collection === 'serviceAccounts') return ['POST', google('iam', `v1/${path}`)];
-    if (collection === 'queues') return ['POST', google('cloudtasks', `v2/${path}`)];
-    return ['GET', collection === 'services' ? google('run', `v2/${path}`) : google('pubsub', `v1/${path}`)];
+      return ['POST', googleApiUrl('cloudresourcemanager', `v1/${path}`), WITH_CONDITIONS];
+    if (collection === 'serviceAccounts') return ['POST', googleApiUrl('iam', `v1/${path}`)];
+    if (collection === 'queues') return ['POST', googleApiUrl('cloudtasks', `v2/${path}`)];
+    return [
+      'GET',
+      collection === 'services' ? googleApiUrl('run', `v2/${path}`) : googleApiUrl('pubsub', `v1/${path}`),
+    ];
   },
 };
 
 type Metric = Readonly<{ type: string; align: string; reduce: string; only?: string; perSecond?: number }>;
 const PUBSUB = 'pubsub.googleapis.com/subscription';
-const PUSHES = { type: `${PUBSUB}/push_request_count`, align: 'RATE', reduce: 'SUM' };
+const PUSH_RATE_METRIC = { type: `${PUBSUB}/push_request_count`, align: 'RATE', reduce: 'SUM' };
 
 /** `perSecond`: how many of the metric's units make a second. https://cloud.google.com/monitoring/api/metrics_gcp */
 const METRICS: Readonly<Record<SeriesName, Metric>> = {
   backlog: { type: `${PUBSUB}/num_undelivered_messages`, align: 'MEAN', reduce: 'SUM' },
   oldest: { type: `${PUBSUB}/oldest_unacked_message_age`, align: 'MAX', reduce: 'MAX' },
-  acknowledged: { ...PUSHES, only: 'metric.labels.response_class = "ack"' },
-  retried: { ...PUSHES, only: 'metric.labels.response_class != "ack"' },
+  acknowledged: { ...PUSH_RATE_METRIC, only: 'metric.labels.response_class = "ack"' },
+  retried: { ...PUSH_RATE_METRIC, only: 'metric.labels.response_class != "ack"' },
   handling: {
     type: `${PUBSUB}/push_request_latencies`,
     align: 'DELTA',
@@ -84,12 +87,16 @@ type TimeSeries = Readonly<{
 export function googleCloud(send: Send): Cloud {
   return {
     read: async <Kind extends keyof Resources>(kind: Kind, name: string) =>
-      (await allPages(send, CALLS[kind](encodeURI(name)), `the ${kind} of ${name}`)) as
+      (await fetchAllPages(send, REQUESTS[kind](encodeURI(name)), `the ${kind} of ${name}`)) as
         | Resources[Kind]
         | undefined,
     async series(series, name, period) {
       const metric = METRICS[series];
-      const body = await allPages(send, ['GET', seriesUrl(metric, name, period)], `the metrics of ${name}`);
+      const body = await fetchAllPages(
+        send,
+        ['GET', seriesUrl(metric, name, period)],
+        `the metrics of ${name}`,
+      );
       return ((body?.['timeSeries'] ?? []) as readonly TimeSeries[])
         .flatMap(({ points = [] }) => points)
         .map(
@@ -98,29 +105,31 @@ export function googleCloud(send: Send): Cloud {
             Number(value.doubleValue ?? value.int64Value ?? 0) / (metric.perSecond ?? 1),
           ],
         )
-        .toSorted(([one], [other]) => one - other);
+        .toSorted(([a], [b]) => a - b);
     },
   };
 }
 
-/** `control`: the control address of the local stack. */
-export function localCloud(control: string): Cloud {
-  const ask = (kind: string, name: string) =>
-    onePage(
+/** `controlUrl`: the control address of the local stack. */
+export function localCloud(controlUrl: string): Cloud {
+  const readResource = (kind: string, name: string) =>
+    fetchPage(
       fetch,
-      ['GET', `${control}/deployment/${kind}?name=${encodeURIComponent(name)}`],
+      ['GET', `${controlUrl}/deployment/${kind}?name=${encodeURIComponent(name)}`],
       `the ${kind} of ${name}`,
     );
   return {
     read: async <Kind extends keyof Resources>(kind: Kind, name: string) =>
-      (await ask(kind, name)) as Resources[Kind] | undefined,
+      (await readResource(kind, name)) as Resources[Kind] | undefined,
     series: async (series, name, { fromMs }) =>
-      (((await ask(series, name))?.['points'] ?? []) as readonly Point[]).filter(([atMs]) => atMs >= fromMs),
+      (((await readResource(series, name))?.['points'] ?? []) as readonly Point[]).filter(
+        ([atMs]) => atMs >= fromMs,
+      ),
     failingMessages: async (consumer) =>
-      ((await ask('failures', consumer))?.['messages'] ?? []) as readonly FailingMessage[],
+      ((await readResource('failures', consumer))?.['messages'] ?? []) as readonly FailingMessage[],
     async taskBodies(queue) {
-      const url = `${control}/v2/${queue}/tasks?responseView=FULL&pageSize=1000`;
-      const page = await onePage(fetch, ['GET', url], `the tasks of ${queue}`);
+      const url = `${controlUrl}/v2/${queue}/tasks?responseView=FULL&pageSize=1000`;
+      const page = await fetchPage(fetch, ['GET', url], `the tasks of ${queue}`);
       return ((page?.['tasks'] ?? []) as readonly Task[]).map((task) =>
         Buffer.from((task.httpRequest ?? task.appEngineHttpRequest)?.body ?? '', 'base64'),
       );
@@ -145,18 +154,18 @@ function seriesUrl({ type, align, reduce, only }: Metric, name: string, period: 
     'aggregation.perSeriesAligner': `ALIGN_${align}`,
     'aggregation.crossSeriesReducer': `REDUCE_${reduce}`,
   });
-  return google('monitoring', `v3/projects/${project}/timeSeries?${query.toString()}`);
+  return googleApiUrl('monitoring', `v3/projects/${project}/timeSeries?${query.toString()}`);
 }
 
 /** Fetches all pages and joins their lists into one body. */
-async function allPages(send: Send, call: Call, what: string): Promise<Body | undefined> {
+async function fetchAllPages(send: Send, call: ApiRequest, subject: string): Promise<Body | undefined> {
   const [method, url] = call;
-  const page = await onePage(send, call, what);
+  const page = await fetchPage(send, call, subject);
   const token = page?.['nextPageToken'];
   if (page === undefined || typeof token !== 'string' || token === '') return page;
   const next = new URL(url);
   next.searchParams.set('pageToken', token);
-  const joined: Record<string, unknown> = { ...(await allPages(send, [method, next.href], what)) };
+  const joined: Record<string, unknown> = { ...(await fetchAllPages(send, [method, next.href], subject)) };
   for (const [name, list] of Object.entries(page)) {
     if (Array.isArray(list)) joined[name] = list.concat(joined[name] ?? []);
   }
@@ -167,31 +176,38 @@ async function allPages(send: Send, call: Call, what: string): Promise<Body | un
  * Google also returns 403 for these reasons, but they are outages, not missing permissions
  * (google/api/error_reason.proto). Each has its remedy.
  */
-const SWITCHED_OFF = new Map<unknown, string>([
+const REMEDY_BY_DISABLED_REASON = new Map<unknown, string>([
   ['SERVICE_DISABLED', 'Enable the API in the project that the error names.'],
   ['BILLING_DISABLED', 'Enable billing for the project that the error names.'],
   ['CONSUMER_SUSPENDED', 'Ask Google to reinstate the project that the error names.'],
 ]);
-const OTHER_PROJECT =
+const QUOTA_PROJECT_HINT =
   'If that is only the quota project of your credentials, get roles/serviceusage.serviceUsageConsumer on the deployment’s project instead.';
 
 /** The `google.rpc.ErrorInfo` reasons in the `error` of a response. */
 export const reasonsOf = (error: unknown): readonly unknown[] =>
   [propertyOf(error, 'details')].flat().map((detail) => propertyOf(detail, 'reason'));
 
-async function onePage(send: Send, [method, url, body]: Call, what: string): Promise<Body | undefined> {
+async function fetchPage(
+  send: Send,
+  [method, url, body]: ApiRequest,
+  subject: string,
+): Promise<Body | undefined> {
   const response = await send(url, {
     method,
-    signal: AbortSignal.timeout(CALL_MS),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     ...(body && { body: JSON.stringify(body) }),
   });
   if (response.ok) return (await response.json()) as Body;
   const error = propertyOf(await response.json().catch(() => ({})), 'error');
-  const said = propertyOf(error, 'message');
-  const why = typeof said === 'string' ? said : `HTTP ${response.status}`;
+  const errorMessage = propertyOf(error, 'message');
+  const detail = typeof errorMessage === 'string' ? errorMessage : `HTTP ${response.status}`;
   if (response.status === 404) return undefined;
-  const [remedy] = reasonsOf(error).flatMap((reason) => SWITCHED_OFF.get(reason) ?? []);
-  if (remedy !== undefined) throw switchedOff(`Could not read ${what}: ${why}`, `${remedy} ${OTHER_PROJECT}`);
-  if (response.status === 403) throw notReadable(`No permission to read ${what}: ${why}`);
-  throw response.status === 501 ? notReadable(why) : storeUnavailable(`Could not read ${what}: ${why}`);
+  const [remedy] = reasonsOf(error).flatMap((reason) => REMEDY_BY_DISABLED_REASON.get(reason) ?? []);
+  if (remedy !== undefined)
+    throw serviceDisabledError(`Could not read ${subject}: ${detail}`, `${remedy} ${QUOTA_PROJECT_HINT}`);
+  if (response.status === 403) throw notReadableError(`No permission to read ${subject}: ${detail}`);
+  throw response.status === 501
+    ? notReadableError(detail)
+    : storeUnavailable(`Could not read ${subject}: ${detail}`);
 }

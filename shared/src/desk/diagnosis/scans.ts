@@ -8,37 +8,44 @@ import { decodeMessage } from '../../core/stored-message.ts';
 import { type Delayed, decodeDelayed } from '../../tasks/task-body.ts';
 import type { DescribedFunction } from '../core/description.ts';
 import { type Desk, streamRefOf } from '../core/desk.ts';
-import { type Answer, delayedStatus, lookUp, publishTimeOf, scheduleStatus, timeText } from './lookup.ts';
+import {
+  type ConsumerStatus,
+  delayedStatus,
+  lookUp,
+  publishTimeOf,
+  scheduleStatus,
+  timeText,
+} from './lookup.ts';
 import { lastErrorText, timesText } from './stream-text.ts';
 
-export type IsWanted = (message: Pick<Message, 'id' | 'attributes'>) => boolean;
+export type MessageMatcher = (message: Pick<Message, 'id' | 'attributes'>) => boolean;
 
 /** Per state. A held message is read whole and may have almost a megabyte. */
-export const SCANNED_STREAMS = 10;
-export const SCANNED_HELD = 10;
+export const MAX_SCANNED_STREAMS = 10;
+export const MAX_SCANNED_HELD = 10;
 
 /** Adds the streams that wait for a retry to a list of due streams. A pause lasts at most ten years. */
 export const DUE_AT_ANY_TIME = { state: 'due', forMs: -315_360_000_000 } as const;
 
 export async function scanHeld(
   desk: Desk,
-  described: DescribedFunction,
-  isWanted: IsWanted,
-): Promise<readonly Answer[]> {
-  if (described.streams === undefined) return [];
-  const { consumer } = described;
-  const { streams } = desk.storesOf(described);
-  const { source } = streamRefOf(described, '');
+  consumerConfig: DescribedFunction,
+  matches: MessageMatcher,
+): Promise<readonly ConsumerStatus[]> {
+  if (consumerConfig.streams === undefined) return [];
+  const { consumer } = consumerConfig;
+  const { streams } = desk.storesOf(consumerConfig);
+  const { source } = streamRefOf(consumerConfig, '');
   for (const query of [{ state: 'waiting' }, { state: 'blocked' }, DUE_AT_ANY_TIME] as const) {
-    const page = await streams.list(consumer, { ...query, limit: SCANNED_STREAMS });
+    const page = await streams.list(consumer, { ...query, limit: MAX_SCANNED_STREAMS });
     for (const { ref } of page.streams.filter(
       (stream) => 'state' in stream && stream.ref.source === source,
     )) {
-      for (const { number, message: bytes, payload } of await streams.held(ref, 1, SCANNED_HELD)) {
+      for (const { number, message: bytes, payload } of await streams.held(ref, 1, MAX_SCANNED_HELD)) {
         const message = payload === undefined ? decodeMessage(bytes) : undefined;
-        if (message === undefined || !isWanted(message)) continue;
+        if (message === undefined || !matches(message)) continue;
         const { answers } = await lookUp(desk, { consumer, sequenceKey: ref.key, number });
-        return answers.map((answer) => ({ ...answer, publishedAt: publishTimeOf(message) }));
+        return answers.map((status) => ({ ...status, publishedAt: publishTimeOf(message) }));
       }
     }
   }
@@ -47,45 +54,47 @@ export async function scanHeld(
 
 export async function scanTasks(
   desk: Desk,
-  described: DescribedFunction,
-  isWanted: IsWanted,
-): Promise<readonly Answer[]> {
-  const { delays, consumer } = described;
+  consumerConfig: DescribedFunction,
+  matches: MessageMatcher,
+): Promise<readonly ConsumerStatus[]> {
+  const { delays, consumer } = consumerConfig;
   if (delays === undefined) return [];
   const bodies = await Promise.all(
     delays.queues.map(async (queue) => (await desk.cloud.taskBodies?.(queue)) ?? []),
   );
   const tasks = bodies.flat().flatMap(decodeTask);
   const [first] = tasks
-    .filter(({ topic, message }) => topic === delays.topic && isWanted(message))
-    .toSorted((one, other) => one.dueTimeMs - other.dueTimeMs);
+    .filter(({ topic, message }) => topic === delays.topic && matches(message))
+    .toSorted((a, b) => a.dueTimeMs - b.dueTimeMs);
   if (first === undefined) return [];
   const { message, dueTimeMs } = first;
   const nowMs = desk.clock.now();
-  const found = { consumer, publishedAt: publishTimeOf(message), messageId: message.id, foundBy: {} };
+  const taskDetails = { consumer, publishedAt: publishTimeOf(message), messageId: message.id, foundBy: {} };
   // The ledger overrides a task, which stays in its queue after its schedule is moved, replaced or cancelled.
-  const entry = first.entry && (await desk.storesOf(described).ledger.read(first.entry.id)).entry;
+  const entry = first.entry && (await desk.storesOf(consumerConfig).ledger.read(first.entry.id)).entry;
   if (entry === undefined) {
     const isRetry = ATTRIBUTE.retryAttempt in message.attributes && dueTimeMs >= nowMs;
-    const retry = isRetry && { text: `It was rescheduled, and will be retried at ${timeText(dueTimeMs)}.` };
-    return [{ ...delayedStatus(dueTimeMs, nowMs), ...retry, ...found }];
+    const retryDetails = isRetry && {
+      text: `It was rescheduled, and will be retried at ${timeText(dueTimeMs)}.`,
+    };
+    return [{ ...delayedStatus(dueTimeMs, nowMs), ...retryDetails, ...taskDetails }];
   }
   const foundBy = { scheduleKey: entry.ref.key };
-  if (entry.delayed === undefined ? entry.state === 'cancelled' : isWanted(entry.delayed.message))
-    return [{ ...scheduleStatus(entry, nowMs), ...found, foundBy }];
+  if (entry.delayed === undefined ? entry.state === 'cancelled' : matches(entry.delayed.message))
+    return [{ ...scheduleStatus(entry, nowMs), ...taskDetails, foundBy }];
   const text = 'Its schedule was replaced or moved, so its original task delivers nothing.';
-  return [{ state: 'not delivered', text, ...found, foundBy }];
+  return [{ state: 'not delivered', text, ...taskDetails, foundBy }];
 }
 
 export async function scanFailing(
   { cloud }: Desk,
   { consumer }: DescribedFunction,
-  isWanted: IsWanted,
-): Promise<readonly Answer[]> {
+  matches: MessageMatcher,
+): Promise<readonly ConsumerStatus[]> {
   const messages = (await cloud.failingMessages?.(consumer)) ?? [];
   return messages
     .filter(({ messageId: id, dedupId }) =>
-      isWanted({ id, attributes: dedupId === undefined ? {} : { [ATTRIBUTE.dedupId]: dedupId } }),
+      matches({ id, attributes: dedupId === undefined ? {} : { [ATTRIBUTE.dedupId]: dedupId } }),
     )
     .slice(0, 1)
     .map(({ messageId, failures, code, error }) => ({

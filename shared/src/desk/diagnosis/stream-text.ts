@@ -13,14 +13,14 @@ export const messagesText = (range: Range): string =>
 export function describeStream(stream: StreamView, heldNumbers: readonly number[] = []): string {
   const { status, next, held, attempts, poison, uncountedFailures, lastError } = stream;
   const cause = lastError && lastErrorText(lastError.code, lastError.text);
-  const later = heldNumbers.filter((number) => number > next);
+  const laterNumbers = heldNumbers.filter((number) => number > next);
   if (poison !== undefined) return `Blocked: message ${next} failed with ${poison.code}: ${poison.text}`;
   if (uncountedFailures !== undefined)
     return `Message ${next} has failed ${timesText(uncountedFailures)} without using an attempt. ${cause ?? 'The log has the cause.'}`;
   // The sweep may not have marked a new gap yet.
   if (status === 'waiting' || (heldNumbers[0] ?? next) > next) {
-    const missing = messagesText({ from: next, to: (later[0] ?? next + 1) - 1 });
-    return `Waiting for ${missing}; ${heldText(later, held)} ${held === 1 ? 'is' : 'are'} held.`;
+    const missing = messagesText({ from: next, to: (laterNumbers[0] ?? next + 1) - 1 });
+    return `Waiting for ${missing}; ${heldText(laterNumbers, held)} ${held === 1 ? 'is' : 'are'} held.`;
   }
   if (status === 'running') return `Handling message ${next}.`;
   if (status === 'stalled')
@@ -36,11 +36,11 @@ export const lastErrorText = (code: string, text: string): string => `Last error
 
 export const timesText = (count: number): string => (count === 1 ? 'once' : `${count} times`);
 
-const MAX_NAMED = 5;
+const MAX_LISTED_NUMBERS = 5;
 
 function heldText(numbers: readonly number[], count: number): string {
   if (numbers.length === 0) return `${count} later message${count === 1 ? '' : 's'}`;
-  const named = numbers.slice(0, MAX_NAMED).map(String);
-  if (count > named.length) named.push(`${count - named.length} more`);
-  return `message${count === 1 ? '' : 's'} ${new Intl.ListFormat('en-GB').format(named)}`;
+  const listed = numbers.slice(0, MAX_LISTED_NUMBERS).map(String);
+  if (count > listed.length) listed.push(`${count - listed.length} more`);
+  return `message${count === 1 ? '' : 's'} ${new Intl.ListFormat('en-GB').format(listed)}`;
 }

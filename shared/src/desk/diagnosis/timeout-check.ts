@@ -6,8 +6,8 @@
 import { SUBSCRIPTION_RETENTION_MS } from '../../dedup/settings.ts';
 import {
   type Comparison,
-  compareLengths,
-  compareWindows,
+  compareDurations,
+  compareTimeouts,
   type Quantity,
 } from '../../dedup/timeout-conflicts.ts';
 import type { SubscriptionWindows } from '../../core/subscription-timeouts.ts';
@@ -22,24 +22,24 @@ import {
   idOf,
   isNotReadable,
   remedyFor,
-  notReadable,
+  notReadableError,
   settingOf,
 } from '../core/deployment.ts';
-import { pointsOf } from '../core/traffic.ts';
+import { readPoints } from '../core/traffic.ts';
 
-type Value = Readonly<{ name: string; value: string; from: string }>;
+type SettingValue = Readonly<{ name: string; value: string; from: string }>;
 
 type Inequality = Pick<Comparison, 'code' | 'must' | 'holds'> &
   Readonly<{
-    left: Value;
-    right: Value;
+    left: SettingValue;
+    right: SettingValue;
     /** The consequence and the fix, if the comparison fails. */
     text?: string;
     /** The path of the incident page, if the comparison fails. */
     incident?: string;
   }>;
 
-export type Proof = Readonly<{
+export type TimeoutReport = Readonly<{
   consumer: string;
   /** `unknown`: nothing is broken, but something could not be read. */
   verdict: 'fit' | 'broken' | 'unknown';
@@ -58,31 +58,31 @@ function remedyOf({ code, left: [name], text }: Comparison): Pick<Inequality, 't
   };
 }
 
-type Live = Partial<Awaited<ReturnType<typeof readLive>>>;
+type LiveSettings = Partial<Awaited<ReturnType<typeof readLive>>>;
 
 /** Rejects with ConfigError if a duration in the description is invalid. */
-export async function proveWindows(
+export async function checkConsumerTimeouts(
   deployment: Deployment,
-  described: DescribedFunction,
+  consumerConfig: DescribedFunction,
   isLive: boolean,
-): Promise<Proof> {
-  const live: Live = isLive ? await readLive(deployment, described) : {};
-  const { consumer, environment, claims, delays } = described;
-  const isPulled = described.kind === 'subscriber';
+): Promise<TimeoutReport> {
+  const live: LiveSettings = isLive ? await readLive(deployment, consumerConfig) : {};
+  const { consumer, environment, claims, delays } = consumerConfig;
+  const usesPull = consumerConfig.kind === 'subscriber';
   const subscription = {
-    ...(live.subscription ?? planned(described)),
+    ...(live.subscription ?? plannedSettingsOf(consumerConfig)),
     hasSnapshots: live.hasSnapshots ?? false,
   };
   const comparisons = [
-    ...compareWindows({
+    ...compareTimeouts({
       subscription,
-      ...(isPulled && { deliveryType: 'pull' }),
-      handlerTimeout: settingOf(described, 'HANDLER_TIMEOUT'),
+      ...(usesPull && { deliveryType: 'pull' }),
+      handlerTimeout: settingOf(consumerConfig, 'HANDLER_TIMEOUT'),
       ...declaredWindows(environment, delays !== undefined),
       ...(claims && {
         dedup: {
-          lease: settingOf(described, 'DEDUP_LEASE'),
-          retention: settingOf(described, 'DEDUP_RETENTION'),
+          lease: settingOf(consumerConfig, 'DEDUP_LEASE'),
+          retention: settingOf(consumerConfig, 'DEDUP_RETENTION'),
         },
       }),
       ...(optional(environment, 'FUNCTION_TIMEOUT') !== undefined && {
@@ -90,11 +90,11 @@ export async function proveWindows(
       }),
       ...(live.evictionPolicy !== undefined && { evictionPolicy: live.evictionPolicy }),
     }),
-    ...ofRecovery(described, subscription),
-    ...ofLive(described, live),
+    ...compareRecoverySettings(consumerConfig, subscription),
+    ...compareLiveSettings(consumerConfig, live),
   ];
-  const origins = originsOf(described, live);
-  const valueOf = ([name, value]: Comparison['left']): Value => ({
+  const origins = originsOf(consumerConfig, live);
+  const valueOf = ([name, value]: Comparison['left']): SettingValue => ({
     name,
     value,
     from: origins[name] ?? 'fixed',
@@ -106,71 +106,81 @@ export async function proveWindows(
     ...(!rest.holds && remedyOf({ ...rest, left, right, text })),
   }));
   const { unread = [] } = live;
-  if (inequalities.length === 0 && !isLive && !isPulled)
+  if (inequalities.length === 0 && !isLive && !usesPull)
     unread.push({
       text: `The description has no subscription.ackDeadline for ${consumer}.`,
       isOutage: false,
     });
-  const unbroken = unread.length > 0 ? 'unknown' : 'fit';
-  const verdict = inequalities.every(({ holds }) => holds) ? unbroken : 'broken';
+  const statusIfNoConflict = unread.length > 0 ? 'unknown' : 'fit';
+  const verdict = inequalities.every(({ holds }) => holds) ? statusIfNoConflict : 'broken';
   return { consumer, verdict, inequalities, unread };
 }
 
-function* ofRecovery(
-  described: DescribedFunction,
+function* compareRecoverySettings(
+  consumerConfig: DescribedFunction,
   { messageRetentionMs = SUBSCRIPTION_RETENTION_MS }: SubscriptionWindows,
 ): Generator<Comparison> {
-  const { streams, delays, hasOutbox, sweep } = described;
-  const gapMs = toMilliseconds(settingOf(described, 'ORDER_GAP_TIMEOUT'));
+  const { streams, delays, hasOutbox, sweep } = consumerConfig;
+  const gapMs = toMilliseconds(settingOf(consumerConfig, 'ORDER_GAP_TIMEOUT'));
   if (streams && hasOutbox) {
-    const rowsMs = toMilliseconds(settingOf(described, 'OUTBOX_RETENTION'));
+    const outboxRetentionMs = toMilliseconds(settingOf(consumerConfig, 'OUTBOX_RETENTION'));
     yield {
       code: 'GAP_OUTLIVES_OUTBOX',
-      ...compareLengths(['outbox retention', rowsMs], '≥', ['latest repair', messageRetentionMs + gapMs]),
+      ...compareDurations(['outbox retention', outboxRetentionMs], '≥', [
+        'latest repair',
+        messageRetentionMs + gapMs,
+      ]),
       text: 'The outbox row that would repair a gap may expire before the gap is found. Raise the publishers’ outbox retention and OUTBOX_RETENTION.',
     };
   }
   if (sweep === undefined) return;
   const waits = [
     ...(streams ? [['gap timeout', gapMs] as const] : []),
-    ...(delays && delays.ledger !== 'off' ? [LOST_AFTER] : []),
+    ...(delays && delays.ledger !== 'off' ? [LOST_TASK_TIMEOUT] : []),
   ];
   for (const wait of waits) {
     yield {
       code: 'SWEEP_TOO_SLOW',
-      ...compareLengths(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
+      ...compareDurations(wait, '≥', ['two sweeps', 2 * toMilliseconds(sweep.every)]),
       text: `The sweep runs every ${sweep.every}, which is too seldom to enforce the ${wait[0]}. Run the sweep more often.`,
     };
   }
 }
 
-const LOST_AFTER = ['wait for a lost task', LEDGER_TIMES.lostGraceMs] as const;
+const LOST_TASK_TIMEOUT = ['wait for a lost task', LEDGER_TIMES.lostGraceMs] as const;
 /** https://cloud.google.com/pubsub/quotas#resource_limits */
-const LONGEST_RETENTION = ['longest retention', 31 * 86_400_000] as const;
+const MAX_PUBSUB_RETENTION = ['longest retention', 31 * 86_400_000] as const;
 
-function* ofLive(
-  described: DescribedFunction,
-  { deadLetters, latenessMs, handlingMs }: Live,
+function* compareLiveSettings(
+  consumerConfig: DescribedFunction,
+  { deadLetters, latenessMs, handlingMs }: LiveSettings,
 ): Generator<Comparison> {
   if (deadLetters?.messageRetentionMs !== undefined) {
     yield {
       code: 'DEAD_LETTERS_TOO_SHORT',
-      ...compareLengths(['dead-letter retention', deadLetters.messageRetentionMs], '≥', LONGEST_RETENTION),
+      ...compareDurations(
+        ['dead-letter retention', deadLetters.messageRetentionMs],
+        '≥',
+        MAX_PUBSUB_RETENTION,
+      ),
       text: 'Pub/Sub deletes dead letters earlier than necessary. Set the retention of their subscription to 31d.',
     };
   }
-  if (latenessMs !== undefined && described.delays?.ledger !== 'off') {
+  if (latenessMs !== undefined && consumerConfig.delays?.ledger !== 'off') {
     yield {
       code: 'LOST_TOO_SOON',
-      ...compareLengths(LOST_AFTER, '>', ['lateness of the queue', latenessMs]),
+      ...compareDurations(LOST_TASK_TIMEOUT, '>', ['lateness of the queue', latenessMs]),
       text: 'The sweep treats late tasks as lost, and adds more tasks to a queue that is already behind. Raise the queue’s rate, or add a queue.',
     };
   }
   if (handlingMs !== undefined) {
-    const timeoutMs = toMilliseconds(settingOf(described, 'HANDLER_TIMEOUT'));
+    const timeoutMs = toMilliseconds(settingOf(consumerConfig, 'HANDLER_TIMEOUT'));
     yield {
       code: 'WORK_OUTLIVES_DELIVERY',
-      ...compareLengths(['handler timeout', timeoutMs], '≥', ['twice the p99 of a delivery', 2 * handlingMs]),
+      ...compareDurations(['handler timeout', timeoutMs], '≥', [
+        'twice the p99 of a delivery',
+        2 * handlingMs,
+      ]),
       text: 'Slow deliveries are close to timing out and running again. Find the slow step, or raise HANDLER_TIMEOUT.',
     };
   }
@@ -178,8 +188,8 @@ function* ofLive(
 
 /** The origin of each value, by name. Values that are not listed are constants of the library or Pub/Sub. */
 function originsOf(
-  { environment, source, subscription: described }: DescribedFunction,
-  live: Live,
+  { environment, source, subscription: plannedSubscription }: DescribedFunction,
+  live: LiveSettings,
 ): Readonly<Partial<Record<Quantity, string>>> {
   const variable = (name: string): string =>
     optional(environment, name) === undefined ? `default of ${name}` : name;
@@ -192,7 +202,8 @@ function originsOf(
     'outage of the republisher': variable('REPUBLISHER_OUTAGE'),
     'outbox retention': variable('OUTBOX_RETENTION'),
     'gap timeout': variable('ORDER_GAP_TIMEOUT'),
-    'message retention': live.subscription || described?.retention ? subscription : 'default of Pub/Sub',
+    'message retention':
+      live.subscription || plannedSubscription?.retention ? subscription : 'default of Pub/Sub',
     'ack deadline': subscription,
     'delivery attempts': subscription,
     'pauses of all attempts': subscription,
@@ -208,7 +219,7 @@ function originsOf(
   };
 }
 
-function planned({ subscription = {} }: DescribedFunction): SubscriptionWindows {
+function plannedSettingsOf({ subscription = {} }: DescribedFunction): SubscriptionWindows {
   const { ackDeadline, retention, topicRetention, minimumBackoff, maximumBackoff, maxDeliveryAttempts } =
     subscription;
   return {
@@ -221,27 +232,27 @@ function planned({ subscription = {} }: DescribedFunction): SubscriptionWindows 
   };
 }
 
-async function readLive(deployment: Deployment, described: DescribedFunction) {
+async function readLive(deployment: Deployment, consumerConfig: DescribedFunction) {
   const { cloud, storesOf } = deployment;
-  const { source, sourceTopic, deadLetterSubscription, claims } = described;
-  const unread: Proof['unread'][number][] = [];
-  const note = (error: unknown): undefined => {
+  const { source, sourceTopic, deadLetterSubscription, claims } = consumerConfig;
+  const unread: TimeoutReport['unread'][number][] = [];
+  const recordUnreadable = (error: unknown): undefined => {
     const remedy = remedyFor(error);
     unread.push({ text: textOf(error), isOutage: !isNotReadable(error), ...(remedy && { remedy }) });
   };
-  const worstMs = async (series: SeriesName): Promise<number | undefined> => {
-    const points = await pointsOf(deployment, described, series, '1h');
+  const readPeakMs = async (series: SeriesName): Promise<number | undefined> => {
+    const points = await readPoints(deployment, consumerConfig, series, '1h');
     return points.length === 0 ? undefined : Math.ceil(Math.max(...points.map(([, value]) => value))) * 1_000;
   };
   const [subscription, deadLetters, snapshots, redis, latenessMs, handlingMs] = await Promise.all([
-    readSubscription(cloud, source).catch(note),
+    readSubscription(cloud, source).catch(recordUnreadable),
     deadLetterSubscription === undefined
       ? undefined
-      : readSubscription(cloud, deadLetterSubscription).catch(note),
-    claims && cloud.read('snapshots', sourceTopic).catch(note),
-    claims?.store === 'redis' ? storesOf(described).redis().catch(note) : undefined,
-    worstMs('lateness').catch(note),
-    worstMs('handling').catch(note),
+      : readSubscription(cloud, deadLetterSubscription).catch(recordUnreadable),
+    claims && cloud.read('snapshots', sourceTopic).catch(recordUnreadable),
+    claims?.store === 'redis' ? storesOf(consumerConfig).redis().catch(recordUnreadable) : undefined,
+    readPeakMs('lateness').catch(recordUnreadable),
+    readPeakMs('handling').catch(recordUnreadable),
   ]);
   const hasSnapshots = (snapshots?.snapshots?.length ?? 0) > 0;
   const evictionPolicy = redis?.info['maxmemory_policy'];
@@ -249,15 +260,15 @@ async function readLive(deployment: Deployment, described: DescribedFunction) {
 }
 
 async function readSubscription(cloud: Cloud, name: string): Promise<SubscriptionWindows> {
-  const found = await cloud.read('subscription', name);
-  if (found === undefined) throw notReadable(`The subscription ${idOf(name)} does not exist.`);
+  const resource = await cloud.read('subscription', name);
+  if (resource === undefined) throw notReadableError(`The subscription ${idOf(name)} does not exist.`);
   const {
     ackDeadlineSeconds,
     messageRetentionDuration: kept,
     topicMessageRetentionDuration: ofTopic,
-  } = found;
-  const { minimumBackoff, maximumBackoff } = found.retryPolicy ?? {};
-  const { maxDeliveryAttempts } = found.deadLetterPolicy ?? {};
+  } = resource;
+  const { minimumBackoff, maximumBackoff } = resource.retryPolicy ?? {};
+  const { maxDeliveryAttempts } = resource.deadLetterPolicy ?? {};
   return {
     ...(ackDeadlineSeconds && { ackDeadlineMs: ackDeadlineSeconds * 1_000 }),
     ...(kept && { messageRetentionMs: millisecondsOf(kept) }),

@@ -2,65 +2,69 @@
 import { countsOf, type Item, type Plan } from './plan.ts';
 
 /** The canary is one item, then ten, then a hundred. A step begins when every item before it has its outcome. */
-const CANARY = [1, 11, 111];
+const CANARY_STEP_ENDS = [1, 11, 111];
 /** After the canary, this many failures among the recent results stop the plan. */
-const MOST_FAILURES = 5;
-const RECENT = 100;
+const MAX_RECENT_FAILURES = 5;
+const RECENT_WINDOW = 100;
 /** Limits the messages sent to a consumer that has stopped working, and the reads that check for results. */
-const MOST_IN_FLIGHT = 2_000;
+const MAX_IN_FLIGHT = 2_000;
 
-const passed = ({ done, unknown }: Plan['counts']): number => done + unknown;
-const canaryEnd = (counts: Plan['counts']): number | undefined => CANARY.find((end) => end > passed(counts));
+const countPassed = ({ done, unknown }: Plan['counts']): number => done + unknown;
+const canaryEnd = (counts: Plan['counts']): number | undefined =>
+  CANARY_STEP_ENDS.find((end) => end > countPassed(counts));
 
 export const isInCanary = ({ counts }: Pick<Plan, 'counts'>): boolean => canaryEnd(counts) !== undefined;
 
 /** Whether the current canary step holds back further items. */
 export function hasNextStep({ counts }: Pick<Plan, 'counts'>): boolean {
-  const size = passed(counts) + counts.sent + counts.started + counts.pending;
+  const size = countPassed(counts) + counts.sent + counts.started + counts.pending;
   return size > (canaryEnd(counts) ?? Infinity);
 }
 
 /**
- * `stored` has the counts from the previous commit, and `known` has the current items. Starts items until at most
- * `batch` are started and still have no result.
+ * `stored` has the counts from the previous commit, and `currentItems` has the current items. Starts items until at most
+ * `batchSize` are started and still have no result.
  */
-export function advance(
+export function advancePlan(
   stored: Plan,
-  known: readonly Item[],
-  batch: number,
+  currentItems: readonly Item[],
+  batchSize: number,
 ): Readonly<{ plan: Plan; items: readonly Item[] }> {
-  const plan = judge(stored, countsOf(known));
-  if (plan.state !== 'running') return { plan, items: known };
+  const plan = applyResults(stored, countsOf(currentItems));
+  if (plan.state !== 'running') return { plan, items: currentItems };
   const { counts } = plan;
   const inFlight = counts.started + counts.sent;
-  const step = (canaryEnd(counts) ?? Infinity) - passed(counts);
-  const items = start(known, Math.min(batch - counts.started, Math.min(step, MOST_IN_FLIGHT) - inFlight));
+  const remainingInStep = (canaryEnd(counts) ?? Infinity) - countPassed(counts);
+  const items = startItems(
+    currentItems,
+    Math.min(batchSize - counts.started, Math.min(remainingInStep, MAX_IN_FLIGHT) - inFlight),
+  );
   return { plan: { ...plan, counts: countsOf(items) }, items };
 }
 
-function judge(before: Plan, counts: Plan['counts']): Plan {
+function applyResults(before: Plan, counts: Plan['counts']): Plan {
   const failures = counts.failed - before.counts.failed;
-  const outcomes = '.'.repeat(passed(counts) - passed(before.counts)) + 'x'.repeat(failures);
-  const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT) };
+  const outcomes = '.'.repeat(countPassed(counts) - countPassed(before.counts)) + 'x'.repeat(failures);
+  const plan = { ...before, counts, recent: (before.recent + outcomes).slice(-RECENT_WINDOW) };
   if (plan.state === 'stopped') return plan;
   if (failures > 0 && isInCanary(before)) return { ...plan, state: 'stopped', note: 'a canary item failed' };
   const recentFailures = plan.recent.replaceAll('.', '').length;
-  if (recentFailures >= MOST_FAILURES)
-    return { ...plan, state: 'stopped', note: `${recentFailures} of the last ${RECENT} items failed` };
-  const isOver = counts.pending + counts.started + counts.sent === 0;
-  return isOver ? { ...plan, state: 'done', note: undefined } : plan;
+  if (recentFailures >= MAX_RECENT_FAILURES)
+    return { ...plan, state: 'stopped', note: `${recentFailures} of the last ${RECENT_WINDOW} items failed` };
+  const isFinished = counts.pending + counts.started + counts.sent === 0;
+  return isFinished ? { ...plan, state: 'done', note: undefined } : plan;
 }
 
-function start(items: readonly Item[], most: number): readonly Item[] {
-  const busy = new Set<string | undefined>();
-  let room = most;
+function startItems(items: readonly Item[], maxCount: number): readonly Item[] {
+  const busyKeys = new Set<string | undefined>();
+  let freeSlots = maxCount;
   return items.map((item) => {
     const { status, orderingKey } = item;
     if (status !== 'pending' && status !== 'started' && status !== 'sent') return item;
-    const isNext = orderingKey === undefined || !busy.has(orderingKey);
-    busy.add(orderingKey);
-    if (status !== 'pending' || !isNext || room <= 0) return item;
-    room -= 1;
+    const isNext = orderingKey === undefined || !busyKeys.has(orderingKey);
+    busyKeys.add(orderingKey);
+    if (status !== 'pending' || !isNext || freeSlots <= 0) return item;
+    freeSlots -= 1;
     return { ...item, status: 'started' };
   });
 }

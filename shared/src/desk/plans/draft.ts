@@ -4,28 +4,33 @@
  */
 import { randomBytes } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
-import { cutText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/cut-text.ts';
 import { PermanentError, storeUnavailable } from '../../core/errors.ts';
 import { compareVersions } from '../../schedules/entry.ts';
-import { type Actor, hasRole, seesData } from '../core/action.ts';
-import { type Desk, notPossible } from '../core/desk.ts';
+import { type Actor, hasRole, canSeeData } from '../core/action.ts';
+import { type Desk, notPossibleError } from '../core/desk.ts';
 import type { Write } from '../core/records.ts';
-import type { Candidate, Kind } from './kind.ts';
+import type { Candidate, PlanKind } from './kind.ts';
 import { countsOf, type Item, itemWrites, type Plan, planWrite } from './plan.ts';
 
 /** A driver keeps all items of a plan in memory, and reads them again with each sweep. */
-const MOST_ITEMS = 10_000;
+const MAX_ITEMS = 10_000;
 /** Further excluded items of a class are counted and not listed. */
-const MOST_EXCLUDED = 200;
+const MAX_LISTED_EXCLUDED = 200;
 /** Below the 300 s that Cloud Run gives a request by default. */
-const DRY_RUN_MS = 240_000;
+const DRY_RUN_TIMEOUT_MS = 240_000;
 
-export const noteOf = (text: string | undefined): string | undefined => text && cutText(text, 400);
+export const truncateNote = (text: string | undefined): string | undefined => text && truncateText(text, 400);
 
-export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor: Actor): Promise<Plan> {
+export async function draftPlan(
+  desk: Desk,
+  kind: PlanKind,
+  input: Plan['input'],
+  actor: Actor,
+): Promise<Plan> {
   const { records, clock } = desk;
   const discloses = kind.discloses?.(input) === true;
-  if (discloses && !(hasRole(actor, 'editor') && seesData(actor)))
+  if (discloses && !(hasRole(actor, 'editor') && canSeeData(actor)))
     throw new PermanentError(
       'DESK_FORBIDDEN',
       'This plan sends messages to other subscribers, so it needs an editor who can see message data.',
@@ -33,7 +38,7 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
   const id = randomBytes(6).toString('hex');
   const { listed, classes, remarks } = await dryRun(desk, kind, id, input);
   const items = listed
-    .toSorted((one, other) => Number(other.isIncluded) - Number(one.isIncluded) || byPlace(one, other))
+    .toSorted((a, b) => Number(b.isIncluded) - Number(a.isIncluded) || compareSendOrder(a, b))
     .map(itemOf);
   const plan: Plan = {
     id,
@@ -63,37 +68,38 @@ export async function draft(desk: Desk, kind: Kind, input: Plan['input'], actor:
   return plan;
 }
 
-async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']) {
-  const deadline = desk.clock.monotonic() + DRY_RUN_MS;
+async function dryRun(desk: Desk, kind: PlanKind, plan: string, input: Plan['input']) {
+  const deadline = desk.clock.monotonic() + DRY_RUN_TIMEOUT_MS;
   const remarks = new Set<string>();
   const classes = new Map<string, { name: string; isIncluded: boolean; count: number }>();
   const listed: Candidate[] = [];
-  const list = (candidate: Candidate): void => {
+  const addCandidate = (candidate: Candidate): void => {
     const { class: name, isIncluded } = candidate;
     const tally = classes.get(name) ?? { name, isIncluded, count: 0 };
     classes.set(name, tally);
     tally.count += 1;
-    if (isIncluded || tally.count <= MOST_EXCLUDED) listed.push(candidate);
+    if (isIncluded || tally.count <= MAX_LISTED_EXCLUDED) listed.push(candidate);
   };
-  const ofSchedules: Candidate[] = [];
+  const scheduleCandidates: Candidate[] = [];
   // A list that changes while it is read may show an item twice.
-  const included = new Set<string>();
+  const includedIds = new Set<string>();
   for await (const candidate of kind.candidates({ desk, plan, input }, (text) => remarks.add(text))) {
     const { id, isIncluded } = candidate;
-    if (included.has(id)) continue;
-    if ((isIncluded && included.size === MOST_ITEMS) || desk.clock.monotonic() > deadline) {
-      const limit = `A plan is limited to ${MOST_ITEMS} items and a dry run of ${DRY_RUN_MS / 60_000} minutes`;
-      if (!kind.isRepeatable) throw notPossible(`The selection is too large. ${limit}. Select fewer items.`);
+    if (includedIds.has(id)) continue;
+    if ((isIncluded && includedIds.size === MAX_ITEMS) || desk.clock.monotonic() > deadline) {
+      const limit = `A plan is limited to ${MAX_ITEMS} items and a dry run of ${DRY_RUN_TIMEOUT_MS / 60_000} minutes`;
+      if (!kind.isRepeatable)
+        throw notPossibleError(`The selection is too large. ${limit}. Select fewer items.`);
       remarks.add(
         `This plan covers only part of the selection. ${limit}. Draft another plan when this one is done.`,
       );
       break;
     }
-    if (isIncluded) included.add(id);
-    if (candidate.schedule === undefined) list(candidate);
-    else ofSchedules.push(candidate);
+    if (isIncluded) includedIds.add(id);
+    if (candidate.schedule === undefined) addCandidate(candidate);
+    else scheduleCandidates.push(candidate);
   }
-  for (const candidate of excludeReplaced(ofSchedules)) list(candidate);
+  for (const candidate of excludeReplaced(scheduleCandidates)) addCandidate(candidate);
   return { listed, classes: [...classes.values()], remarks: [...remarks] };
 }
 
@@ -102,9 +108,9 @@ async function dryRun(desk: Desk, kind: Kind, plan: string, input: Plan['input']
  * be delivered before the plan sends the cancel. Also, the ledger breaks ties within a millisecond by message ID, which
  * changes when a message is republished.
  */
-function excludeReplaced(ofSchedules: readonly Candidate[]): readonly Candidate[] {
+function excludeReplaced(scheduleCandidates: readonly Candidate[]): readonly Candidate[] {
   const successorMs = new Map<string, number>();
-  const latestFirst = ofSchedules.toSorted(byPlace).toReversed();
+  const latestFirst = scheduleCandidates.toSorted(compareSendOrder).toReversed();
   return latestFirst.map((candidate) => {
     const { schedule, rank = 0, isIncluded } = candidate;
     if (schedule === undefined) return candidate;
@@ -115,15 +121,16 @@ function excludeReplaced(ofSchedules: readonly Candidate[]): readonly Candidate[
   });
 }
 
-const placeOf = ({ rank = 0, messageId = '' }: Candidate) => ({ atMs: rank, id: messageId });
+const sendPositionOf = ({ rank = 0, messageId = '' }: Candidate) => ({ atMs: rank, id: messageId });
 
-const byPlace = (one: Candidate, other: Candidate): number => compareVersions(placeOf(one), placeOf(other));
+const compareSendOrder = (a: Candidate, b: Candidate): number =>
+  compareVersions(sendPositionOf(a), sendPositionOf(b));
 
 const itemOf = ({ id, version, class: name, orderingKey, note, isIncluded }: Candidate): Item => ({
   id,
   version,
   class: name,
   orderingKey,
-  note: noteOf(note),
+  note: truncateNote(note),
   status: isIncluded ? 'pending' : 'excluded',
 });

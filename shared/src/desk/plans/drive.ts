@@ -14,32 +14,37 @@ import { auditWrite } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';
 import { parseInput } from '../core/parameters.ts';
 import type { Write } from '../core/records.ts';
-import { advance, hasNextStep } from './decide.ts';
-import { noteOf } from './draft.ts';
+import { advancePlan, hasNextStep } from './decide.ts';
+import { truncateNote } from './draft.ts';
 import {
   DEFAULT_WAIT,
-  failed,
-  type Kind,
-  type Outcome,
-  RATE,
+  failedResult,
+  type PlanKind,
+  type ItemResult,
+  RATE_PARAMETER,
   UNCONFIRMED_WAIT,
-  type Unfinished,
-  WAITS,
+  type UnfinishedItemResult,
+  WAIT_PARAMETERS,
 } from './kind.ts';
-import { liveGuard } from './live-traffic.ts';
+import { createLiveTrafficCheck } from './live-traffic.ts';
 import { changePlan, isActive, type Item, itemWrites, type Plan, progressOf, readItems } from './plan.ts';
 
-export type Until = Pick<SweepContext, 'deadline' | 'signal'>;
+export type RunLimits = Pick<SweepContext, 'deadline' | 'signal'>;
 
 const LEASE_MS = 30_000;
 /** A round begins no further call after this time, so that only a call which hangs outlasts the lease. */
-const ROUND_MS = 10_000;
-const LOOK_AGAIN_MS = 250;
+const MAX_ROUND_MS = 10_000;
+const POLL_INTERVAL_MS = 250;
 /** Each call may hold a message of 10 MB. */
-const AT_ONCE = 10;
+const CONCURRENCY = 10;
 
 /** Returns the last state of the plan that it saw. Returns immediately if another driver holds the lease. */
-export async function drive(desk: Desk, kind: Kind, id: string, { deadline, signal }: Until): Promise<Plan> {
+export async function drivePlan(
+  desk: Desk,
+  kind: PlanKind,
+  id: string,
+  { deadline, signal }: RunLimits,
+): Promise<Plan> {
   const { records, clock } = desk;
   const owner = randomUUID();
   const lease = () => ({ owner, untilMs: clock.now() + LEASE_MS });
@@ -48,42 +53,53 @@ export async function drive(desk: Desk, kind: Kind, id: string, { deadline, sign
   }));
   if (acquired.lease?.owner !== owner) return acquired;
 
-  const rate = RATE.rate.parse('rate', acquired.input['rate']);
-  const lookAtLive = liveGuard(desk, acquired);
-  let stored: readonly Item[] = await readItems(records, acquired);
-  const work = worker(desk, kind, acquired, stored);
-  let round: Round = { items: stored, obstacle: undefined };
+  const rate = RATE_PARAMETER.rate.parse('rate', acquired.input['rate']);
+  const checkLiveTraffic = createLiveTrafficCheck(desk, acquired);
+  let storedItems: readonly Item[] = await readItems(records, acquired);
+  const runRound = createRoundRunner(desk, kind, acquired, storedItems);
+  let round: Round = { items: storedItems, obstacle: undefined };
   for (;;) {
-    const beganAt = clock.monotonic();
-    const isLast = signal.aborted || beganAt >= deadline;
-    const live = await lookAtLive();
+    const startedAt = clock.monotonic();
+    const isLast = signal.aborted || startedAt >= deadline;
+    const liveTraffic = await checkLiveTraffic();
     const { plan, items } = await changePlan(records, id, (before) => {
-      if (before.lease?.owner !== owner) return { plan: before, items: stored };
-      const noted = before.state === 'running' ? { ...before, note: round.obstacle ?? live.note } : before;
-      const next = advance(noted, round.items, isLast || live.mustWait ? 0 : rate);
+      if (before.lease?.owner !== owner) return { plan: before, items: storedItems };
+      const planWithNote =
+        before.state === 'running' ? { ...before, note: round.obstacle ?? liveTraffic.note } : before;
+      const next = advancePlan(planWithNote, round.items, isLast || liveTraffic.mustWait ? 0 : rate);
       const writes = [
-        ...itemWrites(before, next.items, stored),
-        ...finalRecord(before, next.plan, clock.now()),
+        ...itemWrites(before, next.items, storedItems),
+        ...finalAuditWrites(before, next.plan, clock.now()),
       ];
       if (isLast || !isActive(next.plan))
         return { ...next, plan: { ...next.plan, lease: undefined }, writes };
-      const isFresh = before.lease.untilMs - clock.now() > LEASE_MS - ROUND_MS;
-      const isSame = writes.length === 0 && next.plan.note === before.note;
-      return { ...next, plan: isSame && isFresh ? before : { ...next.plan, lease: lease() }, writes };
+      const isLeaseFresh = before.lease.untilMs - clock.now() > LEASE_MS - MAX_ROUND_MS;
+      const isUnchanged = writes.length === 0 && next.plan.note === before.note;
+      return {
+        ...next,
+        plan: isUnchanged && isLeaseFresh ? before : { ...next.plan, lease: lease() },
+        writes,
+      };
     });
     if (plan.lease?.owner !== owner) return plan;
-    stored = items;
-    const lengthMs = (plan.counts.started / rate) * 1_000;
-    const isOver = (): boolean => signal.aborted || clock.monotonic() > beganAt + ROUND_MS;
-    round = await work(items, { state: plan.state, watch: watchOf(plan), beganAt, lengthMs, isOver });
-    const isHeldUp = live.mustWait || round.obstacle !== undefined;
-    const pauseMs = isHeldUp ? 1_000 : lengthMs || LOOK_AGAIN_MS;
-    await sleep(clock, beganAt + pauseMs - clock.monotonic(), signal);
+    storedItems = items;
+    const roundLengthMs = (plan.counts.started / rate) * 1_000;
+    const isRoundOver = (): boolean => signal.aborted || clock.monotonic() > startedAt + MAX_ROUND_MS;
+    round = await runRound(items, {
+      state: plan.state,
+      watch: unconfirmedWaitOf(plan),
+      beganAt: startedAt,
+      lengthMs: roundLengthMs,
+      isOver: isRoundOver,
+    });
+    const isBlocked = liveTraffic.mustWait || round.obstacle !== undefined;
+    const intervalMs = isBlocked ? 1_000 : roundLengthMs || POLL_INTERVAL_MS;
+    await sleep(clock, startedAt + intervalMs - clock.monotonic(), signal);
   }
 }
 
 /** The totals are audited in the commit that ends the plan, so they are recorded exactly once. */
-export function finalRecord(before: Plan, plan: Plan, atMs: number): readonly Write[] {
+export function finalAuditWrites(before: Plan, plan: Plan, atMs: number): readonly Write[] {
   const { id, state, applied, note } = plan;
   if (hasEnded(before) || !hasEnded(plan) || applied === undefined) return [];
   const input = JSON.stringify({ action: plan.action, reason: applied.reason });
@@ -98,12 +114,12 @@ const hasEnded = (plan: Plan): boolean => ['done', 'stopped'].includes(plan.stat
 type Round = Readonly<{ items: readonly Item[]; obstacle: string | undefined }>;
 
 /** How long an item that no store can confirm is watched for a new dead letter. That only protects unsent items. */
-function watchOf(plan: Plan): string {
+function unconfirmedWaitOf(plan: Plan): string {
   if (plan.state === 'stopped' || plan.counts.pending === 0) return '0s';
   return hasNextStep(plan) ? DEFAULT_WAIT : UNCONFIRMED_WAIT;
 }
 
-type Pace = Readonly<{
+type RoundOptions = Readonly<{
   state: Plan['state'];
   watch: string;
   beganAt: number;
@@ -111,61 +127,61 @@ type Pace = Readonly<{
   isOver(): boolean;
 }>;
 
-const INTERRUPTED: Outcome = {
+const INTERRUPTED: ItemResult = {
   status: 'unknown',
   note: 'the plan was stopped before this item had a result',
 };
 
-function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
+function createRoundRunner(desk: Desk, kind: PlanKind, plan: Plan, initialItems: readonly Item[]) {
   const { clock } = desk;
   const run = { desk, plan: plan.id, input: parseInput(kind.parameters, plan.input) };
-  const chosenWait = WAITS.wait.parse('wait', plan.input['wait']);
+  const chosenWait = WAIT_PARAMETERS.wait.parse('wait', plan.input['wait']);
   const wait = chosenWait ?? DEFAULT_WAIT;
   /** Items on which an earlier call may have taken effect. */
-  const tried = new Set(found.filter(({ status }) => status === 'started').map(({ id }) => id));
-  const lookAt = new Map<string, number>();
+  const attemptedIds = new Set(initialItems.filter(({ status }) => status === 'started').map(({ id }) => id));
+  const nextCheckAt = new Map<string, number>();
 
-  const giveUp = async (item: Item, outcome: Outcome): Promise<Item> => {
+  const giveUp = async (item: Item, outcome: ItemResult): Promise<Item> => {
     await kind.abandon?.(run, item);
-    return end(item, outcome);
+    return withResult(item, outcome);
   };
 
   const act = async (item: Item): Promise<Item> => {
-    const isRepeat = tried.has(item.id);
-    tried.add(item.id);
-    const answer = await kind.act(run, item);
-    if (answer.status === 'sent')
-      return { ...item, status: 'sent', sent: { atMs: clock.now(), receipt: answer.receipt } };
-    if (answer.status !== 'changed' || !isRepeat) return end(item, answer);
-    return end(item, {
-      ...answer,
-      note: `${answer.note}; an interrupted attempt of this plan may have caused that`,
+    const isRepeat = attemptedIds.has(item.id);
+    attemptedIds.add(item.id);
+    const result = await kind.act(run, item);
+    if (result.status === 'sent')
+      return { ...item, status: 'sent', sent: { atMs: clock.now(), receipt: result.receipt } };
+    if (result.status !== 'changed' || !isRepeat) return withResult(item, result);
+    return withResult(item, {
+      ...result,
+      note: `${result.note}; an interrupted attempt of this plan may have caused that`,
     });
   };
 
   const confirm = async (
     item: Item,
     { atMs, receipt }: NonNullable<Item['sent']>,
-    watch: string,
+    unconfirmedWait: string,
   ): Promise<Item> => {
     const ageMs = clock.now() - atMs;
     const isOverdue = ageMs >= toMilliseconds(wait);
-    if (!isOverdue && clock.monotonic() < (lookAt.get(item.id) ?? 0)) return item;
+    if (!isOverdue && clock.monotonic() < (nextCheckAt.get(item.id) ?? 0)) return item;
     // Each check is a billed read, so the interval grows with the time waited.
-    lookAt.set(item.id, clock.monotonic() + ageMs / 2);
-    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? watch);
-    const verdict = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
-    if (verdict !== undefined) return end(item, verdict);
-    return isOverdue ? giveUp(item, failed(`no result within ${wait}; the item may still run`)) : item;
+    nextCheckAt.set(item.id, clock.monotonic() + ageMs / 2);
+    const mayEndUnconfirmed = ageMs >= toMilliseconds(chosenWait ?? unconfirmedWait);
+    const confirmation = await kind.confirm?.(run, item, { receipt, isOverdue, mayEndUnconfirmed });
+    if (confirmation !== undefined) return withResult(item, confirmation);
+    return isOverdue ? giveUp(item, failedResult(`no result within ${wait}; the item may still run`)) : item;
   };
 
   return async (
     before: readonly Item[],
-    { state, watch, beganAt, lengthMs, isOver }: Pace,
+    { state, watch, beganAt, lengthMs, isOver }: RoundOptions,
   ): Promise<Round> => {
     const items = [...before];
-    let obstacle: string | undefined;
-    const visit = async ([index, item]: readonly [number, Item]): Promise<void> => {
+    let retryNote: string | undefined;
+    const processItem = async ([index, item]: readonly [number, Item]): Promise<void> => {
       try {
         if (item.sent !== undefined) items[index] = await confirm(item, item.sent, watch);
         else if (state === 'running') items[index] = await act(item);
@@ -175,27 +191,27 @@ function worker(desk: Desk, kind: Kind, plan: Plan, found: readonly Item[]) {
         const isPermanent = error instanceof PermanentError;
         if (isPermanent || state === 'stopped') {
           items[index] = await giveUp(item, { status: isPermanent ? 'failed' : 'unknown', note });
-        } else obstacle = noteOf(`retrying after an error: ${note}`);
+        } else retryNote = truncateNote(`retrying after an error: ${note}`);
       }
     };
     // The calls are spread over the round, so that live messages never queue behind a burst.
-    const spread = (status: Item['status']): Promise<void> => {
+    const processEvenly = (status: Item['status']): Promise<void> => {
       const due = [...before.entries()].filter(([, item]) => item.status === status);
-      const visitInTime = async (entry: readonly [number, Item], place: number): Promise<void> => {
-        const earlyMs = beganAt + (lengthMs * place) / due.length - clock.monotonic();
+      const processOnSchedule = async (entry: readonly [number, Item], position: number): Promise<void> => {
+        const earlyMs = beganAt + (lengthMs * position) / due.length - clock.monotonic();
         if (earlyMs > 0) await sleep(clock, earlyMs);
-        await visit(entry);
+        await processItem(entry);
       };
-      return forEachAtMost(AT_ONCE, due, visitInTime, isOver);
+      return forEachAtMost(CONCURRENCY, due, processOnSchedule, isOver);
     };
-    await Promise.all([spread('started'), spread('sent')]);
-    return { items, obstacle };
+    await Promise.all([processEvenly('started'), processEvenly('sent')]);
+    return { items, obstacle: retryNote };
   };
 }
 
-const end = (item: Item, { status, note = item.note }: Outcome | Unfinished): Item => ({
+const withResult = (item: Item, { status, note = item.note }: ItemResult | UnfinishedItemResult): Item => ({
   ...item,
   status,
-  note: noteOf(note),
+  note: truncateNote(note),
   sent: undefined,
 });

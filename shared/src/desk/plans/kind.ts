@@ -23,14 +23,14 @@ export type Candidate = Omit<Item, 'status' | 'sent'> &
     schedule?: Readonly<{ name: string; dueMs: number; hasFirstId: boolean }>;
   }>;
 
-export type Outcome = Readonly<{ status: 'done' | 'failed' | 'unknown' | 'changed'; note?: string }>;
+export type ItemResult = Readonly<{ status: 'done' | 'failed' | 'unknown' | 'changed'; note?: string }>;
 
 /** What was sent has arrived, and the item has more to send: the engine starts it again. */
-export type Unfinished = Readonly<{ status: 'pending'; note?: string }>;
+export type UnfinishedItemResult = Readonly<{ status: 'pending'; note?: string }>;
 
-export type Run<Input> = Readonly<{ desk: Desk; plan: string; input: Input }>;
+export type PlanRun<Input> = Readonly<{ desk: Desk; plan: string; input: Input }>;
 
-export type Kind<Declared extends parameter.Parameters = parameter.Parameters, Receipt = unknown> = Pick<
+export type PlanKind<Declared extends parameter.Parameters = parameter.Parameters, Receipt = unknown> = Pick<
   Action<Declared>,
   'name' | 'title' | 'summary' | 'role' | 'parameters' | 'operand'
 > &
@@ -41,30 +41,30 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
     warning?: string;
     /** Whether finished items drop out of the selection, so that a second plan can take the items that did not fit. */
     isRepeatable: boolean;
-    /** The dry run, which changes nothing that a function sees. `remark` adds a sentence about the whole plan. */
+    /** The dry run, which changes nothing that a function sees. `addRemark` adds a sentence about the whole plan. */
     candidates(
-      run: Run<parameter.InputOf<Declared>>,
-      remark: (text: string) => void,
+      run: PlanRun<parameter.InputOf<Declared>>,
+      addRemark: (text: string) => void,
     ): AsyncIterable<Candidate>;
     /**
      * Returns `changed` if the item's version differs. It must be idempotent, because the engine calls it again after a
      * crash and after any error except a PermanentError.
      */
     act(
-      run: Run<parameter.InputOf<Declared>>,
+      run: PlanRun<parameter.InputOf<Declared>>,
       item: Item,
-    ): Promise<Outcome | Readonly<{ status: 'sent'; receipt: Receipt }>>;
+    ): Promise<ItemResult | Readonly<{ status: 'sent'; receipt: Receipt }>>;
     /**
      * Returns a sent item's result, or undefined if there is none yet. An item without a result fails when the wait
      * ends.
      */
     confirm?(
-      run: Run<parameter.InputOf<Declared>>,
+      run: PlanRun<parameter.InputOf<Declared>>,
       item: Item,
-      sent: Sent<Receipt>,
-    ): Promise<Outcome | Unfinished | undefined>;
+      sent: SentItem<Receipt>,
+    ): Promise<ItemResult | UnfinishedItemResult | undefined>;
     /** Cleans up after an item that the plan gives up without a verdict. */
-    abandon?(run: Run<parameter.InputOf<Declared>>, item: Item): Promise<void>;
+    abandon?(run: PlanRun<parameter.InputOf<Declared>>, item: Item): Promise<void>;
     /** Whether this input sends messages to other subscribers, which requires an editor who can see data. */
     discloses?(input: parameter.InputOf<Declared>): boolean;
     /** Suggests next steps for a draft that excludes all its items. */
@@ -79,9 +79,9 @@ export type Kind<Declared extends parameter.Parameters = parameter.Parameters, R
     page?(input: parameter.InputOf<Declared>, item: Item): Call;
   }>;
 
-export const RATE = {
+export const RATE_PARAMETER = {
   rate: parameter.advanced(
-    parameter.withDefault(parameter.whole('items per second after the canary, 1 to 500', 1, 500), 20),
+    parameter.withDefault(parameter.integer('items per second after the canary, 1 to 500', 1, 500), 20),
   ),
 } as const;
 
@@ -91,7 +91,7 @@ export const DEFAULT_WAIT = '3m';
 export const UNCONFIRMED_WAIT = '2s';
 
 /** For the kinds that send work to a consumer. */
-export const WAITS = {
+export const WAIT_PARAMETERS = {
   wait: parameter.advanced(
     parameter.duration(
       `how long to wait for each result (default: ${DEFAULT_WAIT}; if no store can confirm it, only between canary steps)`,
@@ -112,21 +112,25 @@ export const WAITS = {
 } as const;
 
 /** `isOverdue`: the wait is over. `mayEndUnconfirmed`: an item that no store can confirm has waited long enough. */
-export type Sent<Receipt> = Readonly<{ receipt: Receipt; isOverdue: boolean; mayEndUnconfirmed: boolean }>;
+export type SentItem<Receipt> = Readonly<{
+  receipt: Receipt;
+  isOverdue: boolean;
+  mayEndUnconfirmed: boolean;
+}>;
 
-export const kind = <Declared extends parameter.Parameters, Receipt>(
-  declared: Readonly<{ parameters: Declared }> & Kind<NoInfer<Declared>, Receipt>,
-): Kind => ({
-  ...declared,
-  parameters: { ...declared.parameters, ...RATE, ...(declared.confirm && WAITS) },
+export const definePlanKind = <Declared extends parameter.Parameters, Receipt>(
+  definition: Readonly<{ parameters: Declared }> & PlanKind<NoInfer<Declared>, Receipt>,
+): PlanKind => ({
+  ...definition,
+  parameters: { ...definition.parameters, ...RATE_PARAMETER, ...(definition.confirm && WAIT_PARAMETERS) },
 });
 
-export const DONE: Outcome = { status: 'done' };
-export const changed = (note: string): Outcome => ({ status: 'changed', note });
-export const failed = (note: string): Outcome => ({ status: 'failed', note });
+export const DONE: ItemResult = { status: 'done' };
+export const changedResult = (note: string): ItemResult => ({ status: 'changed', note });
+export const failedResult = (note: string): ItemResult => ({ status: 'failed', note });
 
 /** Every page of a list, one after the other. */
-export async function* pagesOf<Row>(
+export async function* readAllPages<Row>(
   read: (
     page: Readonly<{ after?: string }>,
   ) => Promise<Readonly<{ items: readonly Row[]; next?: string | undefined }>>,

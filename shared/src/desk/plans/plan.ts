@@ -7,7 +7,7 @@ import { forEachAtMost } from '../../async/pool.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import type { Role } from '../core/action.ts';
 import { notFound } from '../core/desk.ts';
-import { keyAt, rangeOf, type Records, type Write } from '../core/records.ts';
+import { timeSortKey, rangeOf, type Records, type Write } from '../core/records.ts';
 
 /**
  * `excluded`: the dry run left the item out. `started`: recorded before Desk acts. `sent`: Desk is waiting for the
@@ -67,16 +67,16 @@ export type Plan = Readonly<{
 }>;
 
 /** Fifty items with the longest keys, every character escaped, fit one record. */
-export const CHUNK = 50;
-const KEPT_MS = 90 * 86_400_000;
+export const CHUNK_SIZE = 50;
+const PLAN_RETENTION_MS = 90 * 86_400_000;
 /** After this time, a dry run's predictions are too stale to apply. */
-export const DRAFT_MS = 30 * 60_000;
+export const DRAFT_VALIDITY_MS = 30 * 60_000;
 
 /** Whether a driver has work. A paused or stopped plan still waits for the results of its sent items. */
 export const isActive = ({ state, counts }: Plan): boolean =>
   state === 'running' || counts.sent > 0 || (state === 'stopped' && counts.started > 0);
 
-export const ACTIVE = rangeOf('byGroup', 'active/');
+export const ACTIVE_PLANS_RANGE = rangeOf('byGroup', 'active/');
 
 export function countsOf(items: readonly Item[]): Plan['counts'] {
   const counts = { pending: 0, started: 0, sent: 0, done: 0, failed: 0, unknown: 0, changed: 0, excluded: 0 };
@@ -94,33 +94,33 @@ export const progressOf = ({ counts, state }: Readonly<{ counts: Plan['counts'];
     .map((status) => `${counts[status]} ${statusText(status, state)}`)
     .join(', ') || 'nothing to do';
 
-export const planWrite = (plan: Plan, over: string): Write => ({
+export const planWrite = (plan: Plan, expectedVersion: string): Write => ({
   collection: 'plans',
   id: plan.id,
-  over,
+  over: expectedVersion,
   value: plan,
   keys: {
-    byTime: keyAt('', plan.draftedAtMs, plan.id),
-    byGroup: isActive(plan) ? keyAt('active/', plan.draftedAtMs, plan.id) : undefined,
+    byTime: timeSortKey('', plan.draftedAtMs, plan.id),
+    byGroup: isActive(plan) ? timeSortKey('active/', plan.draftedAtMs, plan.id) : undefined,
   },
-  expiresAtMs: plan.draftedAtMs + KEPT_MS,
+  expiresAtMs: plan.draftedAtMs + PLAN_RETENTION_MS,
 });
 
-const chunksOf = ({ size }: Plan): number[] =>
-  Array.from({ length: Math.ceil(size / CHUNK) }, (_, index) => index);
+const chunkIndexesOf = ({ size }: Plan): number[] =>
+  Array.from({ length: Math.ceil(size / CHUNK_SIZE) }, (_, index) => index);
 
 /** The writes that turn the stored items `before` into `items`. Without `before` they create all. */
 export const itemWrites = (plan: Plan, items: readonly Item[], before?: readonly Item[]): readonly Write[] =>
-  chunksOf(plan).flatMap((chunk) => {
-    const value = items.slice(chunk * CHUNK, (chunk + 1) * CHUNK);
-    if (value.every((item, index) => item === before?.[chunk * CHUNK + index])) return [];
-    const over = before === undefined ? 'absent' : 'present';
+  chunkIndexesOf(plan).flatMap((chunk) => {
+    const value = items.slice(chunk * CHUNK_SIZE, (chunk + 1) * CHUNK_SIZE);
+    if (value.every((item, index) => item === before?.[chunk * CHUNK_SIZE + index])) return [];
+    const expectedVersion = before === undefined ? 'absent' : 'present';
     return {
       collection: 'plans',
       id: `${plan.id}-${chunk}`,
-      over,
+      over: expectedVersion,
       value,
-      expiresAtMs: plan.draftedAtMs + KEPT_MS,
+      expiresAtMs: plan.draftedAtMs + PLAN_RETENTION_MS,
     };
   });
 
@@ -139,13 +139,13 @@ export async function readChunk(records: Records, { id }: Plan, chunk: number): 
 
 export async function readItems(records: Records, plan: Plan): Promise<Item[]> {
   const chunks: (readonly Item[])[] = [];
-  await forEachAtMost(20, chunksOf(plan), async (chunk) => {
+  await forEachAtMost(20, chunkIndexesOf(plan), async (chunk) => {
     chunks[chunk] = await readChunk(records, plan, chunk);
   });
   return chunks.flat();
 }
 
-const ROUNDS = 10;
+const MAX_ATTEMPTS = 10;
 
 /**
  * Reads the plan, decides and commits, and retries on a conflict. If the decision returns the same plan object, nothing
@@ -156,7 +156,7 @@ export async function changePlan<Decision extends Readonly<{ plan: Plan; writes?
   id: string,
   decide: (plan: Plan) => Decision,
 ): Promise<Decision> {
-  for (let round = 0; round < ROUNDS; round += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const { value, version } = await readPlan(records, id);
     const decision = decide(value);
     const { plan, writes = [] } = decision;

@@ -4,7 +4,7 @@ import { virtualClock } from '../../testing/index.ts';
 import { outgoingOf } from '../../outbox/rows.ts';
 import { jobsContract } from '../../contracts/jobs/store.ts';
 import { memoryJobs } from './index.ts';
-import { drop, memoryJobTable } from './table.ts';
+import { removeWhere, memoryJobTable } from './table.ts';
 
 jobsContract('in memory', async () => {
   const clock = virtualClock();
@@ -25,7 +25,7 @@ jobsContract('in memory', async () => {
 
 test('drop handles a list that is longer than the maximum number of call arguments', () => {
   const rows = Array.from({ length: 300_000 }, (_, n) => n);
-  assert.deepEqual([drop(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
+  assert.deepEqual([removeWhere(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
 });
 
 test('a transaction that ends while it waits for a key leaves the key unlocked', async () => {

@@ -6,11 +6,11 @@
  */
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { anything, callable, checkOptions, clock as aClock } from '../../core/options.ts';
-import { freshRows, type MemoryRow, type Network } from '../../outbox/memory/table.ts';
+import { newMemoryRows, type MemoryRow, type Network } from '../../outbox/memory/table.ts';
 import type { Row } from '../../outbox/rows.ts';
 import {
   cancel,
-  choose,
+  chooseJobs,
   claim,
   claimedJob,
   jobOf,
@@ -20,21 +20,29 @@ import {
   rescue,
   settle,
 } from '../decide.ts';
-import { SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS } from '../health.ts';
-import { chooseWithin } from '../limits.ts';
+import { SAMPLE_INTERVAL_MS, SAMPLE_RETENTION_MS } from '../health.ts';
+import { chooseWithinLimits } from '../limits.ts';
 import {
   type HeldJob,
   type JobStore,
   LOG_RETENTION_MS,
-  MOST_COUNTED,
+  MAX_JOB_COUNT,
   type Settled,
   type Settlement,
 } from '../job-store.ts';
-import { apply, drop, expireKey, type JobTable, memoryJobTable, revive, vitalsOf } from './table.ts';
-import { chosen } from './claims.ts';
+import {
+  applyChange,
+  removeWhere,
+  expireKey,
+  type JobTable,
+  memoryJobTable,
+  relaunchDead,
+  vitalsOf,
+} from './table.ts';
+import { chooseAndRecordStarts } from './claims.ts';
 import { memoryRecurrences } from './recurrences.ts';
-import { type MemoryJobTransaction, memoryWrites, prepared, type Staged } from './writes.ts';
-import { mayDecide } from '../recurrence.ts';
+import { type MemoryJobTransaction, memoryWrites, prepareCompletion, type Staged } from './writes.ts';
+import { isProgressUnchanged } from '../recurrence.ts';
 
 export type { MemoryJobTransaction } from './writes.ts';
 
@@ -65,31 +73,31 @@ export type MemoryJobsOptions = Readonly<{
 
 /** The store's rules. Mutation tests replace one at a time to show that it is needed. */
 export type StoreRules = Readonly<{
-  choose: typeof choose;
-  chooseWithin: typeof chooseWithin;
+  choose: typeof chooseJobs;
+  chooseWithin: typeof chooseWithinLimits;
   claim: typeof claim;
   renew: typeof renew;
   settle: typeof settle;
   rescue: typeof rescue;
   promote: typeof promote;
   cancel: typeof cancel;
-  mayDecide: typeof mayDecide;
+  mayDecide: typeof isProgressUnchanged;
 }>;
 
 export const STORE_RULES: StoreRules = {
-  choose,
-  chooseWithin,
+  choose: chooseJobs,
+  chooseWithin: chooseWithinLimits,
   claim,
   renew,
   settle,
   rescue,
   promote,
   cancel,
-  mayDecide,
+  mayDecide: isProgressUnchanged,
 };
 
 /** The grace period after a start, because workers could not renew leases while the store was down. */
-const AFTER_START_MS = 60_000;
+const STARTUP_GRACE_MS = 60_000;
 
 /**
  * Creates an in-memory job store for tests. Throws ConfigError for an invalid option.
@@ -99,10 +107,10 @@ const AFTER_START_MS = 60_000;
  * await store.transact((tx) => jobs(store).enqueue(tx, [{ role: 'ingest', kind: 'scene', payload: { scene: 42 } }]));
  */
 export function memoryJobs(options: MemoryJobsOptions = {}): MemoryJobs {
-  return memoryJobsBy(STORE_RULES, options);
+  return memoryJobsWithRules(STORE_RULES, options);
 }
 
-export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {}): MemoryJobs {
+export function memoryJobsWithRules(rules: StoreRules, options: MemoryJobsOptions = {}): MemoryJobs {
   checkOptions<MemoryJobsOptions>(options, {
     clock: aClock,
     network: callable,
@@ -113,30 +121,33 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
   const { table = memoryJobTable(), startedMs = () => -Infinity } = options;
   const { open, close, stagedIn, commit, write } = memoryWrites(table, clock, network);
 
-  const settled = ({ held, ending }: Settlement): Settled => {
+  const applySettlement = ({ held, ending }: Settlement): Settled => {
     const nowMs = clock.now();
     const record = table.jobs.get(Number(held.id));
     const change = record && rules.settle(record, held, ending, nowMs);
-    return change === undefined ? before(held) : { kind: 'settled', state: apply(table, change, nowMs) };
+    return change === undefined
+      ? findEarlierResult(held)
+      : { kind: 'settled', state: applyChange(table, change, nowMs) };
   };
   /** Finds out what happened to a run that no longer owns its job. */
-  const before = ({ id, token }: HeldJob): Settled => {
+  const findEarlierResult = ({ id, token }: HeldJob): Settled => {
     const logged = table.log.find((row) => String(row.id) === id && String(row.token) === token);
     if (logged !== undefined) return { kind: 'already', state: logged.state };
     const record = table.jobs.get(Number(id));
-    const isMine =
+    const matches =
       record?.owner !== undefined && String(record.token) === token && record.state !== 'running';
-    return isMine ? { kind: 'already', state: record.state } : { kind: 'stolen' };
+    return matches ? { kind: 'already', state: record.state } : { kind: 'stolen' };
   };
 
   const complete = (held: HeldJob, staged: Staged, rows: readonly Row[]): Settled => {
     const nowMs = clock.now();
     const record = table.jobs.get(Number(held.id));
     const change = record && rules.settle(record, held, { kind: 'done' }, nowMs);
-    if (change === undefined) return before(held);
+    if (change === undefined) return findEarlierResult(held);
     commit(staged);
-    const state = apply(table, change, nowMs);
-    for (const fresh of freshRows(rows, nowMs, undefined)) table.outbox.put(`row/${fresh.row.id}`, fresh);
+    const state = applyChange(table, change, nowMs);
+    for (const outboxRow of newMemoryRows(rows, nowMs, undefined))
+      table.outbox.put(`row/${outboxRow.row.id}`, outboxRow);
     return { kind: 'settled', state };
   };
 
@@ -158,7 +169,7 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
     exchange: (owner, call, { renew: renewals, settle: settlements, claim: query }) =>
       network('exchange', async () => {
         const nowMs = clock.now();
-        const taken = query === undefined ? [] : chosen(rules, table, query, nowMs);
+        const chosenJobs = query === undefined ? [] : chooseAndRecordStarts(rules, table, query, nowMs);
         const renewed = renewals.map(({ leaseMs, ...held }) => {
           const record = table.jobs.get(Number(held.id));
           const next = record && rules.renew(record, held, leaseMs, nowMs);
@@ -166,20 +177,20 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
           table.jobs.set(next.id, next);
           return { kind: 'renewed', cancelAsked: next.cancelAsked } as const;
         });
-        const answers = settlements.map(settled);
+        const settleResults = settlements.map(applySettlement);
         const leases = new Map(query?.roles.map(({ role, leaseMs }) => [role, leaseMs]));
-        const claimed = taken.map((record) => {
+        const claimed = chosenJobs.map((record) => {
           const next = rules.claim(record, { owner, call, leaseMs: leases.get(record.role) ?? 0 }, nowMs);
           table.jobs.set(next.id, next);
           return claimedJob(copyOf(next));
         });
-        return { renewed, settled: answers, claimed };
+        return { renewed, settled: settleResults, claimed };
       }),
     adopt: (owner, call) =>
       network('adopt', async () => {
-        const isMine = (one: JobRecord): boolean =>
-          one.state === 'running' && one.owner === owner && one.call === call;
-        return [...table.jobs.values()].filter(isMine).map(copyOf).map(claimedJob);
+        const matches = (job: JobRecord): boolean =>
+          job.state === 'running' && job.owner === owner && job.call === call;
+        return [...table.jobs.values()].filter(matches).map(copyOf).map(claimedJob);
       }),
     begin: (held) =>
       network('begin', async () => {
@@ -188,10 +199,10 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
           tx,
           async commit(completion) {
             try {
-              const ready = await prepared({ write }, tx, held, completion, clock.now());
-              if (ready.kind === 'refused') return ready;
+              const preparation = await prepareCompletion({ write }, tx, held, completion, clock.now());
+              if (preparation.kind === 'refused') return preparation;
               const staged = stagedIn(tx);
-              return await network('commit', async () => complete(held, staged, ready.rows));
+              return await network('commit', async () => complete(held, staged, preparation.rows));
             } finally {
               close(tx);
             }
@@ -203,69 +214,72 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
       network('rescue', async () => {
         const counts = { promoted: 0, rescued: 0, dead: 0, cancelled: 0 };
         const nowMs = clock.now();
-        const mayRescue = judgeLeases && nowMs >= startedMs() + AFTER_START_MS;
-        let left = limit;
+        const mayRescue = judgeLeases && nowMs >= startedMs() + STARTUP_GRACE_MS;
+        let remaining = limit;
         for (const record of table.jobs.values()) {
-          if (left === 0) break;
+          if (remaining === 0) break;
           const promoted = rules.promote(record, nowMs);
           const change = mayRescue ? rules.rescue(record, nowMs) : undefined;
           if (promoted === undefined && change === undefined) continue;
-          left -= 1;
+          remaining -= 1;
           if (promoted !== undefined) table.jobs.set(promoted.id, promoted);
           if (promoted !== undefined) counts.promoted += 1;
           if (change === undefined) continue;
-          const state = apply(table, change, nowMs);
+          const state = applyChange(table, change, nowMs);
           if (state === 'dead') onDead?.(jobOf(change.record));
           counts[state === 'dead' ? 'dead' : state === 'cancelled' ? 'cancelled' : 'rescued'] += 1;
         }
-        return { ...counts, more: left === 0 };
+        return { ...counts, more: remaining === 0 };
       }),
     cancel: (id) =>
       network('cancel', async () => {
         const record = table.jobs.get(Number(id));
         if (record === undefined) return 'tooLate';
         const change = rules.cancel(record);
-        apply(table, change, clock.now());
+        applyChange(table, change, clock.now());
         return change.kind === 'ended' ? 'cancelled' : 'requested';
       }),
     dead: ({ role, limit, after }) =>
       network('dead', async () => {
-        const all = [...table.dead.values()]
+        const deadJobs = [...table.dead.values()]
           .filter(({ record }) => role === undefined || record.role === role)
           .filter(({ record }) => after === undefined || record.id < Number(after))
-          .toSorted((one, other) => other.record.id - one.record.id);
-        const items = all.slice(0, limit).map(({ record, reason, diedMs }) => ({
+          .toSorted((job, other) => other.record.id - job.record.id);
+        const items = deadJobs.slice(0, limit).map(({ record, reason, diedMs }) => ({
           ...jobOf(copyOf(record)),
           reason,
           diedMs,
         }));
         const last = items.at(-1);
-        return { items, ...(all.length > limit && last !== undefined && { next: last.id }) };
+        return { items, ...(deadJobs.length > limit && last !== undefined && { next: last.id }) };
       }),
     relaunch: (ids) =>
-      network('relaunch', async () => ids.filter((id) => revive(table, Number(id), clock.now())).length),
+      network(
+        'relaunch',
+        async () => ids.filter((id) => relaunchDead(table, Number(id), clock.now())).length,
+      ),
     discard: (ids) =>
       network('discard', async () => {
-        const found = [...new Set(ids)].flatMap((id) => table.dead.get(Number(id)) ?? []);
-        for (const { record } of found) {
+        const deadRecords = [...new Set(ids)].flatMap((id) => table.dead.get(Number(id)) ?? []);
+        for (const { record } of deadRecords) {
           table.dead.delete(record.id);
           expireKey(table, record, clock.now());
         }
-        return found.length;
+        return deadRecords.length;
       }),
     look: (role) =>
       network('look', async () => {
-        const isMine = (one: JobRecord): boolean => role === undefined || one.role === role;
-        const mine = [...table.jobs.values()].filter(isMine);
-        const counted = (is: (one: JobRecord) => boolean): number =>
-          Math.min(MOST_COUNTED, mine.filter(is).length);
-        const dead = [...table.dead.values()].filter(({ record }) => isMine(record)).length;
+        const matches = (job: JobRecord): boolean => role === undefined || job.role === role;
+        const roleJobs = [...table.jobs.values()].filter(matches);
+        const countWhere = (predicate: (job: JobRecord) => boolean): number =>
+          Math.min(MAX_JOB_COUNT, roleJobs.filter(predicate).length);
+        const dead = [...table.dead.values()].filter(({ record }) => matches(record)).length;
         return {
-          ready: counted(({ state }) => state === 'ready'),
-          waiting: counted(({ state }) => state === 'waiting'),
-          running: counted(({ state }) => state === 'running'),
-          suspects: counted(({ state, crashes }) => state === 'ready' && crashes > 0),
-          dead: Math.min(MOST_COUNTED, dead),
+          ready: countWhere(({ state }) => state === 'ready'),
+          waiting: countWhere(({ state }) => state === 'waiting'),
+          running: countWhere(({ state }) => state === 'running'),
+          suspects: countWhere(({ state, crashes }) => state === 'ready' && crashes > 0),
+          dead: Math.min(MAX_JOB_COUNT, dead),
         };
       }),
     vitals: (windowMs) => network('vitals', async () => vitalsOf(table, clock.now(), windowMs)),
@@ -274,10 +288,10 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
         const nowMs = clock.now();
         const expired = [...table.keys].filter(([, { expiresMs = Infinity }]) => expiresMs <= nowMs);
         for (const [key] of expired) table.keys.delete(key);
-        const logged = drop(table.log, ({ finishedMs }) => finishedMs <= nowMs - LOG_RETENTION_MS);
-        drop(table.samples, ({ atMs }) => atMs <= nowMs - SAMPLE_RETENTION_MS);
-        if (nowMs - (table.samples.at(-1)?.atMs ?? -Infinity) >= SAMPLE_EVERY_MS) {
-          const { backlog } = vitalsOf(table, nowMs, SAMPLE_EVERY_MS);
+        const logged = removeWhere(table.log, ({ finishedMs }) => finishedMs <= nowMs - LOG_RETENTION_MS);
+        removeWhere(table.samples, ({ atMs }) => atMs <= nowMs - SAMPLE_RETENTION_MS);
+        if (nowMs - (table.samples.at(-1)?.atMs ?? -Infinity) >= SAMPLE_INTERVAL_MS) {
+          const { backlog } = vitalsOf(table, nowMs, SAMPLE_INTERVAL_MS);
           table.samples.push({ atMs: nowMs, backlog });
         }
         return { keys: expired.length, logged };
@@ -286,11 +300,11 @@ export function memoryJobsBy(rules: StoreRules, options: MemoryJobsOptions = {})
       network('wake', async () => {
         for (const listener of table.listeners) listener(role);
       }),
-    listen(woken, signal) {
-      table.listeners.add(woken);
+    listen(onWake, signal) {
+      table.listeners.add(onWake);
       return new Promise((resolve) => {
         const end = (): void => {
-          table.listeners.delete(woken);
+          table.listeners.delete(onWake);
           resolve();
         };
         if (signal.aborted) end();

@@ -4,12 +4,12 @@ import type { Network } from '../../outbox/memory/table.ts';
 import type { JobStore, RecurrenceId } from '../job-store.ts';
 import type { JobTable } from './table.ts';
 import { memoryWrites } from './writes.ts';
-import type { mayDecide } from '../recurrence.ts';
+import type { isProgressUnchanged } from '../recurrence.ts';
 
 type Recurrences = Pick<JobStore<unknown>, 'recurrences' | 'recur'>;
 
 export function memoryRecurrences(
-  rules: Readonly<{ mayDecide: typeof mayDecide }>,
+  rules: Readonly<{ mayDecide: typeof isProgressUnchanged }>,
   table: JobTable,
   clock: Clock,
   network: Network,
@@ -23,9 +23,9 @@ export function memoryRecurrences(
       network('recurrences', async () => {
         const nowMs = clock.now();
         const madeMs = ids.map((id) => {
-          const known = table.recurrences.get(keyOf(id)) ?? nowMs;
-          table.recurrences.set(keyOf(id), known);
-          return known;
+          const progressMs = table.recurrences.get(keyOf(id)) ?? nowMs;
+          table.recurrences.set(keyOf(id), progressMs);
+          return progressMs;
         });
         return { nowMs, madeMs };
       }),

@@ -4,8 +4,8 @@
  */
 import { type Change, type JobRecord, relaunch } from '../decide.ts';
 import type { JobError, JobState } from '../job.ts';
-import { FAILING_AFTER, type Vitals, windowOf } from '../health.ts';
-import { KEY_RETENTION_MS, MOST_COUNTED } from '../job-store.ts';
+import { FAILING_THRESHOLD, type Vitals, summarizePeriod } from '../health.ts';
+import { KEY_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
 import { memoryTable, type Table } from '../../outbox/memory/table.ts';
 
 type LoggedRun = Readonly<{
@@ -49,7 +49,7 @@ export type JobTable = Readonly<{
 }>;
 
 export function memoryJobTable(): JobTable {
-  let ids = 0;
+  let lastId = 0;
   return {
     jobs: new Map(),
     keys: new Map(),
@@ -62,11 +62,11 @@ export function memoryJobTable(): JobTable {
     listeners: new Set(),
     values: new Map(),
     outbox: memoryTable(),
-    nextId: () => (ids += 1),
+    nextId: () => (lastId += 1),
   };
 }
 
-export function apply(table: JobTable, change: Change, nowMs: number): JobState {
+export function applyChange(table: JobTable, change: Change, nowMs: number): JobState {
   const { record } = change;
   if (change.kind === 'kept') {
     table.jobs.set(record.id, record);
@@ -82,23 +82,23 @@ export function apply(table: JobTable, change: Change, nowMs: number): JobState 
 }
 
 export function expireKey(table: JobTable, { key, id }: Pick<JobRecord, 'key' | 'id'>, nowMs: number): void {
-  const found = key === undefined ? undefined : table.keys.get(key);
-  if (key === undefined || found?.jobId !== id) return;
-  table.keys.set(key, { ...found, expiresMs: nowMs + KEY_RETENTION_MS });
+  const keyRecord = key === undefined ? undefined : table.keys.get(key);
+  if (key === undefined || keyRecord?.jobId !== id) return;
+  table.keys.set(key, { ...keyRecord, expiresMs: nowMs + KEY_RETENTION_MS });
 }
 
-export function revive(table: JobTable, id: number, nowMs: number): boolean {
-  const found = table.dead.get(id);
-  if (found === undefined) return false;
+export function relaunchDead(table: JobTable, id: number, nowMs: number): boolean {
+  const deadRecord = table.dead.get(id);
+  if (deadRecord === undefined) return false;
   table.dead.delete(id);
-  table.jobs.set(id, relaunch(found.record, nowMs));
+  table.jobs.set(id, relaunch(deadRecord.record, nowMs));
   return true;
 }
 
 /** Returns the state of the job that a key points to. */
 export function stateOf(table: JobTable, id: number): JobState {
-  const found = table.jobs.get(id);
-  if (found !== undefined) return found.state;
+  const record = table.jobs.get(id);
+  if (record !== undefined) return record.state;
   if (table.dead.has(id)) return 'dead';
   return table.log.findLast((row) => row.id === id)?.state ?? 'done';
 }
@@ -112,24 +112,24 @@ export function vitalsOf(table: JobTable, nowMs: number, windowMs: number): Vita
     .filter(({ finishedMs, claimedMs }) => claimedMs > 0 && finishedMs > nowMs - windowMs)
     .map(({ claimedMs, readyMs }) => claimedMs - readyMs);
   const failing = [...table.jobs.values()].filter(
-    (job) => (job.uncountedFailures ?? 0) >= FAILING_AFTER,
+    (job) => (job.uncountedFailures ?? 0) >= FAILING_THRESHOLD,
   ).length;
   return {
-    backlog: Math.min(MOST_COUNTED, backlog.length),
-    longestWaitMs: backlog.reduce((most, { runAtMs }) => Math.max(most, nowMs - runAtMs), 0),
-    ...windowOf(samples, waits),
-    dead: Math.min(MOST_COUNTED, table.dead.size),
-    ...(failing > 0 && { failing: Math.min(MOST_COUNTED, failing) }),
+    backlog: Math.min(MAX_JOB_COUNT, backlog.length),
+    longestWaitMs: backlog.reduce((longest, { runAtMs }) => Math.max(longest, nowMs - runAtMs), 0),
+    ...summarizePeriod(samples, waits),
+    dead: Math.min(MAX_JOB_COUNT, table.dead.size),
+    ...(failing > 0 && { failing: Math.min(MAX_JOB_COUNT, failing) }),
     snapshot: undefined,
     unseen: [],
   };
 }
 
 /** Removes the matching items and returns their number. */
-export function drop<Item>(list: Item[], matches: (item: Item) => boolean): number {
-  const kept = list.filter((item) => !matches(item));
-  const dropped = list.length - kept.length;
+export function removeWhere<Item>(list: Item[], matches: (item: Item) => boolean): number {
+  const remaining = list.filter((item) => !matches(item));
+  const dropped = list.length - remaining.length;
   list.length = 0;
-  for (const item of kept) list.push(item);
+  for (const item of remaining) list.push(item);
   return dropped;
 }

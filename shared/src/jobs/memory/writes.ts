@@ -8,7 +8,7 @@ import type { Network } from '../../outbox/memory/table.ts';
 import { type Row, rowOf } from '../../outbox/rows.ts';
 import { fingerprintOf, type JobRecord, keyHash, newRecord } from '../decide.ts';
 import { type CheckedJob, checkJobs, type Completion, type Enqueued, type Json } from '../job.ts';
-import { type HeldJob, type JobWriter, keyConflict, type Settled } from '../job-store.ts';
+import { type HeldJob, type JobWriter, keyConflictError, type Settled } from '../job-store.ts';
 import { type JobTable, type KeyRecord, stateOf } from './table.ts';
 
 /** A `memoryJobs` transaction. It offers a key-value store in place of your own tables. */
@@ -39,16 +39,16 @@ export type MemoryWrites = JobWriter<MemoryJobTransaction> &
   }>;
 
 export function memoryWrites(table: JobTable, clock: Clock, network: Network): MemoryWrites {
-  const opened = new WeakMap<MemoryJobTransaction, Staged>();
+  const openTransactions = new WeakMap<MemoryJobTransaction, Staged>();
 
   const stagedIn = (tx: MemoryJobTransaction): Staged => {
-    const found = typeof tx === 'object' && tx !== null ? opened.get(tx) : undefined;
-    if (found === undefined)
+    const stagedWrites = typeof tx === 'object' && tx !== null ? openTransactions.get(tx) : undefined;
+    if (stagedWrites === undefined)
       throw new PermanentError(
         'INVALID_JOB',
         'tx is not an open transaction of this store. Use store.transact().',
       );
-    return found;
+    return stagedWrites;
   };
 
   /** Waits while another transaction is writing the key. */
@@ -68,7 +68,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
     });
   };
 
-  const put = (staged: Staged, job: CheckedJob, key: string | undefined): JobRecord => {
+  const stageJob = (staged: Staged, job: CheckedJob, key: string | undefined): JobRecord => {
     const payload = JSON.parse(JSON.stringify(job.payload)) as Json;
     const record = newRecord({ ...job, payload }, table.nextId(), key, clock.now());
     staged.jobs.set(record.id, record);
@@ -77,22 +77,22 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
 
   const writeOne = async (tx: MemoryJobTransaction, job: CheckedJob): Promise<Enqueued> => {
     const staged = stagedIn(tx);
-    if (job.key === undefined) return { kind: 'enqueued', id: String(put(staged, job, undefined).id) };
+    if (job.key === undefined) return { kind: 'enqueued', id: String(stageJob(staged, job, undefined).id) };
     const key = keyHash(job.key);
     await lock(tx, key);
     const fingerprint = fingerprintOf(job);
-    const found = staged.keys.get(key) ?? table.keys.get(key);
-    if (found === undefined || (found.expiresMs ?? Infinity) <= clock.now()) {
-      const { id } = put(staged, job, key);
+    const keyRecord = staged.keys.get(key) ?? table.keys.get(key);
+    if (keyRecord === undefined || (keyRecord.expiresMs ?? Infinity) <= clock.now()) {
+      const { id } = stageJob(staged, job, key);
       staged.keys.set(key, { fingerprint, jobId: id });
       return { kind: 'enqueued', id: String(id) };
     }
-    const id = String(found.jobId);
-    if (found.fingerprint !== fingerprint) return { kind: 'conflict', first: id };
+    const id = String(keyRecord.jobId);
+    if (keyRecord.fingerprint !== fingerprint) return { kind: 'conflict', first: id };
     return {
       kind: 'repeated',
       id,
-      state: staged.jobs.get(found.jobId)?.state ?? stateOf(table, found.jobId),
+      state: staged.jobs.get(keyRecord.jobId)?.state ?? stateOf(table, keyRecord.jobId),
     };
   };
 
@@ -104,18 +104,18 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
         get: (id) => network('get', async () => staged.values.get(id) ?? table.values.get(id)),
         set: (id, value) => void staged.values.set(id, value),
       };
-      opened.set(tx, staged);
+      openTransactions.set(tx, staged);
       return tx;
     },
     close(tx) {
-      for (const unlock of opened.get(tx)?.unlock.values() ?? []) unlock();
-      opened.delete(tx);
+      for (const unlock of openTransactions.get(tx)?.unlock.values() ?? []) unlock();
+      openTransactions.delete(tx);
     },
     commit({ values, jobs, keys }) {
       for (const [key, { jobId }] of keys) {
         const found = table.keys.get(key);
-        const isOthers = found !== undefined && found.jobId !== jobId;
-        if (isOthers && (found.expiresMs ?? Infinity) > clock.now())
+        const belongsToOtherJob = found !== undefined && found.jobId !== jobId;
+        if (belongsToOtherJob && (found.expiresMs ?? Infinity) > clock.now())
           throw storeUnavailable('The transaction has already ended.');
       }
       for (const [id, value] of values) table.values.set(id, value);
@@ -126,13 +126,13 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
       const checked = checkJobs(jobs);
       stagedIn(tx);
       // Keys are locked in sorted order, so that two batches cannot deadlock.
-      const sorted = [...checked.entries()].toSorted(([, one], [, other]) =>
-        (one.key ?? '') < (other.key ?? '') ? -1 : 1,
+      const sorted = [...checked.entries()].toSorted(([, a], [, b]) =>
+        (a.key ?? '') < (b.key ?? '') ? -1 : 1,
       );
       return network('write', async () => {
-        const answers: Enqueued[] = [];
-        for (const [index, job] of sorted) answers[index] = await writeOne(tx, job);
-        return answers;
+        const results: Enqueued[] = [];
+        for (const [index, job] of sorted) results[index] = await writeOne(tx, job);
+        return results;
       });
     },
   };
@@ -142,7 +142,7 @@ export function memoryWrites(table: JobTable, clock: Clock, network: Network): M
 const MAX_MESSAGE_BYTES = 1_040_000;
 
 /** Stages a completion's follow-up jobs and returns its outbox rows, or the reason why it cannot commit. */
-export async function prepared(
+export async function prepareCompletion(
   { write }: JobWriter<MemoryJobTransaction>,
   tx: MemoryJobTransaction,
   held: HeldJob,
@@ -151,7 +151,7 @@ export async function prepared(
 ): Promise<Readonly<{ kind: 'ready'; rows: readonly Row[] }> | Extract<Settled, { kind: 'refused' }>> {
   try {
     const conflict = (await write(tx, enqueue)).find(({ kind }) => kind === 'conflict');
-    if (conflict?.kind === 'conflict') return { kind: 'refused', error: keyConflict(conflict.first) };
+    if (conflict?.kind === 'conflict') return { kind: 'refused', error: keyConflictError(conflict.first) };
     const limits = {
       maxMessageBytes: MAX_MESSAGE_BYTES,
       maxBytes: LIMITS.messageBytes,

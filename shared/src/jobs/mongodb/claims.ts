@@ -9,60 +9,66 @@
  * run later ones.
  */
 import type { ClientSession } from 'mongodb';
-import { choose, type Claim, claim, claimedJob } from '../decide.ts';
+import { chooseJobs, type Claim, claim, claimedJob } from '../decide.ts';
 import type { ClaimedJob } from '../job.ts';
 import type { ClaimLimits, ClaimQuery } from '../job-store.ts';
-import { chooseWithin, room, type Usage } from '../limits.ts';
-import { CONTENTION_MS, type Database, type Deadline, isContention, mapAtOnce } from './database.ts';
+import { chooseWithinLimits, remainingCapacity, type Usage } from '../limits.ts';
+import {
+  CONTENTION_RETRY_MS,
+  type Database,
+  type Deadline,
+  isContention,
+  mapConcurrently,
+} from './database.ts';
 import { documentOf, type JobDocument, recordOf } from './documents.ts';
 
 type Claimer = Omit<Claim, 'leaseMs'>;
 type Role = ClaimQuery['roles'][number];
 /** A job before and after its claim. */
-type Taking = Readonly<{ seen: JobDocument; next: JobDocument }>;
+type ClaimChange = Readonly<{ seen: JobDocument; next: JobDocument }>;
 
 /** After losing this many races in a row, the worker waits for its next poll. */
-const ROUNDS = 8;
+const MAX_CLAIM_ROUNDS = 8;
 
 export async function claimJobs(
   db: Database,
-  by: Claimer,
+  claimer: Claimer,
   query: ClaimQuery,
 ): Promise<readonly ClaimedJob[]> {
   const deadline = db.deadline();
-  const free = query.roles.filter(({ limits }) => limits === undefined);
-  if (free.length < query.roles.length) {
+  const unlimitedRoles = query.roles.filter(({ limits }) => limits === undefined);
+  if (unlimitedRoles.length < query.roles.length) {
     try {
-      return await db.retried(() => claimWithin(db, by, query, deadline), CONTENTION_MS);
+      return await db.retried(() => claimWithinLimits(db, claimer, query, deadline), CONTENTION_RETRY_MS);
     } catch (error) {
       if (!isContention(error)) throw error;
     }
   }
-  return claimFreely(db, by, { ...query, roles: free }, deadline);
+  return claimWithoutLimits(db, claimer, { ...query, roles: unlimitedRoles }, deadline);
 }
 
-async function claimFreely(
+async function claimWithoutLimits(
   db: Database,
-  by: Claimer,
+  claimer: Claimer,
   query: ClaimQuery,
   deadline: Deadline,
 ): Promise<readonly ClaimedJob[]> {
   const claimed: ClaimedJob[] = [];
-  for (let round = 0; round < ROUNDS; round += 1) {
+  for (let round = 0; round < MAX_CLAIM_ROUNDS; round += 1) {
     const suspect = query.suspect && claimed.every(({ crashes }) => crashes === 0);
-    const rest = { ...query, suspect, limit: query.limit - claimed.length };
-    const chosen = await chosenOf(db, by, rest);
-    const won = (await mapAtOnce(chosen, (one) => take(db, deadline, one))).flat();
-    claimed.push(...won);
+    const remainingQuery = { ...query, suspect, limit: query.limit - claimed.length };
+    const chosen = await chooseClaims(db, claimer, remainingQuery);
+    const claimedNow = (await mapConcurrently(chosen, (entry) => writeClaim(db, deadline, entry))).flat();
+    claimed.push(...claimedNow);
     // Every round waits for a durable write. On a slow server, competing workers would time out in each exchange.
-    if (won.length === chosen.length || deadline.isHalfOver()) break;
+    if (claimedNow.length === chosen.length || deadline.isHalfOver()) break;
   }
   return claimed;
 }
 
-async function claimWithin(
+async function claimWithinLimits(
   db: Database,
-  by: Claimer,
+  claimer: Claimer,
   query: ClaimQuery,
   deadline: Deadline,
 ): Promise<readonly ClaimedJob[]> {
@@ -71,23 +77,23 @@ async function claimWithin(
   // Read the counters first. Any claim that the usage misses will then have changed its counter.
   const counters = await db.numbers.find({ _id: { $in: limited.map(counterOf) } }).toArray();
   const usage = await usageOf(db, limited);
-  const chosen = await chosenOf(db, by, query, usage);
+  const chosen = await chooseClaims(db, claimer, query, usage);
   // Jobs of other roles stay out of the transaction: if this process died in it, their claims would wait for it.
   const { within = [], free = [] } = Object.groupBy(chosen, ({ seen }) =>
-    roleIn(query, seen.role)?.limits ? 'within' : 'free',
+    findRole(query, seen.role)?.limits ? 'within' : 'free',
   );
   const committed = await db.transact(async (session) => {
-    for (const role of limited.filter((one) => chosen.some(({ seen }) => seen.role === one.role))) {
-      const counted = counters.find(({ _id }) => _id === counterOf(role)) ?? { _id: counterOf(role), n: 0 };
+    for (const role of limited.filter((entry) => chosen.some(({ seen }) => seen.role === entry.role))) {
+      const counter = counters.find(({ _id }) => _id === counterOf(role)) ?? { _id: counterOf(role), n: 0 };
       // A changed counter does not match, so the upsert fails with a duplicate key.
-      await db.numbers.updateOne(counted, { $inc: { n: 1 } }, { session, upsert: true });
+      await db.numbers.updateOne(counter, { $inc: { n: 1 } }, { session, upsert: true });
     }
     const claimed: ClaimedJob[] = [];
-    for (const one of within) {
-      const won = await take(db, deadline, one, session);
-      claimed.push(...won);
-      const { role, limitKey, claimedMs } = one.next;
-      if (won.length > 0 && periodsOf(roleIn(query, role)?.limits).length > 0)
+    for (const entry of within) {
+      const claimedNow = await writeClaim(db, deadline, entry, session);
+      claimed.push(...claimedNow);
+      const { role, limitKey, claimedMs } = entry.next;
+      if (claimedNow.length > 0 && periodsOf(findRole(query, role)?.limits).length > 0)
         await db.starts.insertOne({ role, limitKey, atMs: claimedMs }, { session });
       // A claim that is too large for its time commits a part. Otherwise each try would be rolled back.
       if (deadline.isHalfOver()) break;
@@ -95,10 +101,15 @@ async function claimWithin(
     deadline.throwIfOver();
     return claimed;
   });
-  return [...committed, ...(await mapAtOnce(free, (one) => take(db, deadline, one))).flat()];
+  return [...committed, ...(await mapConcurrently(free, (entry) => writeClaim(db, deadline, entry))).flat()];
 }
 
-async function take(db: Database, deadline: Deadline, { seen, next }: Taking, session?: ClientSession) {
+async function writeClaim(
+  db: Database,
+  deadline: Deadline,
+  { seen, next }: ClaimChange,
+  session?: ClientSession,
+) {
   deadline.throwIfOver();
   return (await db.replace(seen, next, session)) ? [claimedJob(recordOf(next))] : [];
 }
@@ -107,44 +118,48 @@ async function take(db: Database, deadline: Deadline, { seen, next }: Taking, se
  * Reads the oldest job of each level, and then only as many jobs as the claim can take. `usage` is absent if no role
  * has limits.
  */
-async function chosenOf(
+async function chooseClaims(
   db: Database,
-  by: Claimer,
+  claimer: Claimer,
   query: ClaimQuery,
   usage?: Usage,
-): Promise<readonly Taking[]> {
-  const picked = (documents: readonly JobDocument[]): readonly JobDocument[] => {
+): Promise<readonly ClaimChange[]> {
+  const chooseDocuments = (documents: readonly JobDocument[]): readonly JobDocument[] => {
     const byId = new Map(documents.map((document) => [document._id, document]));
     const records = [...byId.values()].map(recordOf);
-    return (usage ? chooseWithin(records, query, usage) : choose(records, query)).flatMap(
+    return (usage ? chooseWithinLimits(records, query, usage) : chooseJobs(records, query)).flatMap(
       ({ id }) => byId.get(id) ?? [],
     );
   };
-  const heads = (await mapAtOnce(query.roles, (role) => headsOf(db, role))).flat();
-  const rooms = new Map<string, number>();
-  const roomOf = (role: string, key?: string): number =>
-    rooms.get(`${role} ${key ?? ''}`) ??
-    (usage ? room(roleIn(query, role)?.limits ?? {}, usage, role, key) : Infinity);
-  const found: JobDocument[] = [];
+  const heads = (await mapConcurrently(query.roles, (role) => readLevelHeads(db, role))).flat();
+  const capacities = new Map<string, number>();
+  const capacityOf = (role: string, key?: string): number =>
+    capacities.get(`${role} ${key ?? ''}`) ??
+    (usage ? remainingCapacity(findRole(query, role)?.limits ?? {}, usage, role, key) : Infinity);
+  const candidates: JobDocument[] = [];
   let slots = query.limit;
-  for (const head of picked(heads)) {
+  for (const head of chooseDocuments(heads)) {
     const { role, limitKey, crashes } = head;
     // The head stays a candidate. If another worker has taken it since, this claim loses it and chooses again.
-    found.push(head);
-    const limit = Math.min(slots, roomOf(role), roomOf(role, limitKey));
+    candidates.push(head);
+    const limit = Math.min(slots, capacityOf(role), capacityOf(role, limitKey));
     if (crashes > 0 || limit <= 0) continue;
-    const field = fieldOf(roleIn(query, role)?.limits);
+    const field = levelFieldOf(findRole(query, role)?.limits);
     const options = { sort: { runAtMs: 1, _id: 1 }, limit } as const;
     const level = limit === 1 ? [head] : await db.jobs.find({ [field]: head[field] }, options).toArray();
-    found.push(...level);
+    candidates.push(...level);
     slots -= level.length;
     for (const key of new Set([undefined, limitKey]))
-      rooms.set(`${role} ${key ?? ''}`, roomOf(role, key) - level.length);
+      capacities.set(`${role} ${key ?? ''}`, capacityOf(role, key) - level.length);
   }
-  if (found.length === 0) return [];
+  if (candidates.length === 0) return [];
   const { nowMs, election } = await db.primary();
-  return picked(found).map((seen) => {
-    const record = claim(recordOf(seen), { ...by, leaseMs: roleIn(query, seen.role)?.leaseMs ?? 0 }, nowMs);
+  return chooseDocuments(candidates).map((seen) => {
+    const record = claim(
+      recordOf(seen),
+      { ...claimer, leaseMs: findRole(query, seen.role)?.leaseMs ?? 0 },
+      nowMs,
+    );
     return { seen, next: documentOf({ ...seen, election }, { kind: 'kept', record }, nowMs) };
   });
 }
@@ -153,32 +168,34 @@ async function chosenOf(
  * The server runs this with one index seek per level, however long the levels are:
  * https://www.mongodb.com/docs/manual/reference/operator/aggregation/group/#performance-optimizations
  */
-async function headsOf(db: Database, { role, limits }: Role): Promise<readonly JobDocument[]> {
-  const field = fieldOf(limits);
+async function readLevelHeads(db: Database, { role, limits }: Role): Promise<readonly JobDocument[]> {
+  const field = levelFieldOf(limits);
   const levels = db.jobs.aggregate<{ head: JobDocument }>([
     // A level starts with its role and a space, and "!" sorts just after the space.
     { $match: { [field]: { $gt: `${role} `, $lt: `${role}!` } } },
     { $sort: { [field]: 1, runAtMs: 1, _id: 1 } },
     { $group: { _id: `$${field}`, head: { $first: '$$ROOT' } } },
   ]);
-  return (await levels.toArray()).map(({ head }) => head).toSorted((one, other) => one._id - other._id);
+  return (await levels.toArray())
+    .map(({ head }) => head)
+    .toSorted((entry, otherEntry) => entry._id - otherEntry._id);
 }
 
 async function usageOf(db: Database, roles: readonly Role[]): Promise<Usage> {
   type Count = Readonly<{ _id: string | null; n: number }>;
   const counts = new Map<string, number>();
-  const nameOf = (what: 'running' | number, role: string, key = ''): string => `${what} ${role} ${key}`;
-  const count = async (what: 'running' | number, role: string, filter: object): Promise<void> => {
+  const nameOf = (period: 'running' | number, role: string, key = ''): string => `${period} ${role} ${key}`;
+  const count = async (period: 'running' | number, role: string, filter: object): Promise<void> => {
     const stages = [{ $match: { role, ...filter } }, { $group: { _id: '$limitKey', n: { $sum: 1 } } }];
-    const keys = await (what === 'running' ? db.jobs : db.starts).aggregate<Count>(stages).toArray();
-    for (const { _id, n } of keys) if (_id !== null) counts.set(nameOf(what, role, _id), n);
+    const keys = await (period === 'running' ? db.jobs : db.starts).aggregate<Count>(stages).toArray();
+    for (const { _id, n } of keys) if (_id !== null) counts.set(nameOf(period, role, _id), n);
     counts.set(
-      nameOf(what, role),
+      nameOf(period, role),
       keys.reduce((sum, { n }) => sum + n, 0),
     );
   };
   const { nowMs } = await db.primary();
-  await mapAtOnce(roles, async ({ role, limits }) => {
+  await mapConcurrently(roles, async ({ role, limits }) => {
     await count('running', role, { state: 'running' });
     for (const perMs of periodsOf(limits)) await count(perMs, role, { atMs: { $gt: nowMs - perMs } });
   });
@@ -188,11 +205,11 @@ async function usageOf(db: Database, roles: readonly Role[]): Promise<Usage> {
   };
 }
 
-const roleIn = ({ roles }: ClaimQuery, name: string): Role | undefined =>
+const findRole = ({ roles }: ClaimQuery, name: string): Role | undefined =>
   roles.find(({ role }) => role === name);
 
 const periodsOf = ({ starts, startsPerKey }: ClaimLimits = {}): readonly number[] =>
   [starts, startsPerKey].flatMap((rate) => rate?.perMs ?? []);
 
-const fieldOf = ({ runningPerKey, startsPerKey }: ClaimLimits = {}): 'level' | 'keyLevel' =>
+const levelFieldOf = ({ runningPerKey, startsPerKey }: ClaimLimits = {}): 'level' | 'keyLevel' =>
   (runningPerKey ?? startsPerKey) === undefined ? 'level' : 'keyLevel';

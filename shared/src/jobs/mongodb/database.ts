@@ -6,14 +6,14 @@
  * Only types are imported from the driver, so errors are recognized by their codes and labels.
  */
 import type { ClientSession, Collection, Db, DbOptions, MongoError } from 'mongodb';
-import { retryMomentary } from '../../async/backoff.ts';
+import { retryTransient } from '../../async/backoff.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import { withTimeLimit } from '../../async/time-limit.ts';
 import type { Clock } from '../../core/clock.ts';
 import {
   ConfigError,
   PermanentError,
-  refusedAs,
+  describedOptionError,
   storeUnavailable,
   textOf,
   TransientError,
@@ -43,17 +43,17 @@ export type Database = LimitedCollections &
     /** The primary's time in milliseconds since the epoch, and the ID of its election. */
     primary(): Promise<Readonly<{ nowMs: number; election: string }>>;
     /** Runs `work`, and rejects with `STORE_UNAVAILABLE` after the call timeout. */
-    inTime<Result>(what: string, work: () => Promise<Result>): Promise<Result>;
+    inTime<Result>(operation: string, work: () => Promise<Result>): Promise<Result>;
     /** Returns the deadline for a call that starts now. */
     deadline(): Deadline;
-    /** Writes `next` if the job is still as it was `seen`. */
-    replace(seen: JobDocument, next: JobDocument, session?: ClientSession): Promise<boolean>;
+    /** Writes `next` if the job is still as it was `expected`. */
+    replace(expected: JobDocument, next: JobDocument, session?: ClientSession): Promise<boolean>;
     /**
      * Writes the result of `decide`, and retries if another write came first. Returns the latest document and whether
      * this call wrote it.
      */
     change(
-      seen: JobDocument | null,
+      expected: JobDocument | null,
       decide: (document: JobDocument) => JobDocument | undefined,
       session?: ClientSession,
     ): Promise<
@@ -66,27 +66,27 @@ export type Database = LimitedCollections &
     /** Runs `work` within the call timeout and then ends the session, even if `work` is still waiting for a commit. */
     finish<Result>(session: ClientSession, work: () => Promise<Result>): Promise<Result>;
     transact<Result>(work: (session: ClientSession) => Promise<Result>): Promise<Result>;
-    /** Retries `work` after write conflicts, for at most `forMs` (default: the call timeout). */
-    retried<Result>(work: () => Promise<Result>, forMs?: number): Promise<Result>;
+    /** Retries `work` after write conflicts, for at most `retryForMs` (default: the call timeout). */
+    retried<Result>(work: () => Promise<Result>, retryForMs?: number): Promise<Result>;
   }>;
 
 /** How long one part of an exchange retries conflicts. It is short because the worker's renewals wait for it. */
-export const CONTENTION_MS = 500;
+export const CONTENTION_RETRY_MS = 500;
 
-const DURABLE = {
+const DURABLE_OPTIONS = {
   readPreference: 'primary',
   readConcern: { level: 'local' } as NonNullable<DbOptions['readConcern']>,
   writeConcern: { w: 'majority', journal: true },
 } as const;
 
-export function databaseOf(
+export function createJobDatabase(
   { client, databaseName }: Db,
   name: string,
   clock: Clock,
   limitMs: number,
 ): Database {
   const db = client.db(databaseName, {
-    ...DURABLE,
+    ...DURABLE_OPTIONS,
     ignoreUndefined: true,
     // Integers are read as numbers, whatever the client is set to. The store writes none above 2^53.
     promoteValues: true,
@@ -101,9 +101,9 @@ export function databaseOf(
       limitCollection(collection as unknown as Collection, requests),
     ]),
   ) as unknown as LimitedCollections;
-  const inTime: Database['inTime'] = (what, work) =>
+  const inTime: Database['inTime'] = (operation, work) =>
     withTimeLimit(clock, limitMs, work, () =>
-      storeUnavailable(`MongoDB did not respond to ${what} within ${limitMs} ms.`),
+      storeUnavailable(`MongoDB did not respond to ${operation} within ${limitMs} ms.`),
     );
 
   // Outside of a transaction a write waits for a transaction that has the document, and holds a connection meanwhile.
@@ -111,7 +111,7 @@ export function databaseOf(
     (await collections.jobs.replaceOne({ _id, revision }, next, session && { session })).matchedCount === 1;
   const begin = (): ClientSession => {
     const session = client.startSession();
-    session.startTransaction({ ...DURABLE, maxCommitTimeMS: requests.maxTimeMS });
+    session.startTransaction({ ...DURABLE_OPTIONS, maxCommitTimeMS: requests.maxTimeMS });
     return session;
   };
   const finish: Database['finish'] = async (session, work) => {
@@ -130,11 +130,11 @@ export function databaseOf(
     finish,
     inTime,
     deadline() {
-      const beganMs = clock.monotonic();
+      const startedMs = clock.monotonic();
       return {
-        isHalfOver: () => clock.monotonic() - beganMs >= limitMs / 2,
+        isHalfOver: () => clock.monotonic() - startedMs >= limitMs / 2,
         throwIfOver() {
-          if (clock.monotonic() - beganMs >= limitMs)
+          if (clock.monotonic() - startedMs >= limitMs)
             throw storeUnavailable(`A MongoDB call took more than ${limitMs} ms.`);
         },
       };
@@ -144,7 +144,7 @@ export function databaseOf(
         db.command({ hello: 1 }, { readPreference: 'primary', signal }),
       );
       if (hello['setName'] === undefined && hello['isreplicaset'] !== true)
-        throw refusedAs(
+        throw describedOptionError(
           'db',
           'on a standalone server or a sharded cluster',
           'a replica set, which may have one member',
@@ -153,8 +153,8 @@ export function databaseOf(
         throw storeUnavailable('The MongoDB server is not the primary.');
       return { nowMs: Number(hello['localTime']), election: String(hello['electionId']) };
     },
-    async change(seen, decide, session) {
-      let document = seen;
+    async change(expected, decide, session) {
+      let document = expected;
       while (document !== null) {
         const next = decide(document);
         if (next === undefined) break;
@@ -171,9 +171,9 @@ export function databaseOf(
         return result;
       });
     },
-    retried(work, forMs = limitMs) {
-      const until = clock.monotonic() + forMs;
-      return retryMomentary(
+    retried(work, retryForMs = limitMs) {
+      const until = clock.monotonic() + retryForMs;
+      return retryTransient(
         clock,
         { until, signal: undefined, isMomentary: isContention, random: Math.random },
         work,
@@ -183,15 +183,15 @@ export function databaseOf(
 }
 
 /** Maps with bounded concurrency and returns the results in the order of `items`. */
-export async function mapAtOnce<Item, Answer>(
+export async function mapConcurrently<Item, Answer>(
   items: readonly Item[],
   work: (item: Item) => Promise<Answer>,
 ): Promise<readonly Answer[]> {
-  const answers: Answer[] = [];
+  const results: Answer[] = [];
   await forEachAtMost(MAX_PARALLEL_REQUESTS, items, async (item, index) => {
-    answers[index] = await work(item);
+    results[index] = await work(item);
   });
-  return answers;
+  return results;
 }
 
 /** https://www.mongodb.com/docs/manual/reference/error-codes/ */
@@ -222,27 +222,27 @@ export const isContention = (error: unknown): boolean =>
   hasCode(error, CODE.writeConflict, CODE.lockTimeout, CODE.duplicateKey);
 
 /** Converts driver errors to library errors. An unrecognized error means that the outcome is unknown. */
-export function translate(what: string, error: unknown): Error {
+export function translateError(operation: string, error: unknown): Error {
   if (error instanceof TransientError || error instanceof PermanentError || error instanceof ConfigError)
     return error;
-  const text = `MongoDB: ${what}: ${textOf(error)}`;
+  const text = `MongoDB: ${operation}: ${textOf(error)}`;
   if (hasCode(error, CODE.unauthorized, CODE.authenticationFailed))
     return new ConfigError('STORE_DENIED', text, { cause: error });
   return storeUnavailable(text, error);
 }
 
 /** Wraps each method so that it waits for `ready`, has a timeout and rejects with library errors. */
-export function translating<
-  Methods extends Readonly<Record<string, (...given: never[]) => Promise<unknown>>>,
+export function withErrorTranslation<
+  Methods extends Readonly<Record<string, (...args: never[]) => Promise<unknown>>>,
 >({ inTime }: Database, ready: () => Promise<unknown>, methods: Methods): Methods {
   const entries = Object.entries(methods).map(([name, method]) => [
     name,
-    async (...given: never[]) => {
+    async (...args: never[]) => {
       try {
         await ready();
-        return await inTime(name, () => method(...given));
+        return await inTime(name, () => method(...args));
       } catch (error) {
-        throw translate(name, error);
+        throw translateError(name, error);
       }
     },
   ]);

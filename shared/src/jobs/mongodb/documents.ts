@@ -8,7 +8,7 @@ import type { Change, JobRecord } from '../decide.ts';
 import type { JobState, Json } from '../job.ts';
 import { type HeldJob, KEY_RETENTION_MS, type Settled } from '../job-store.ts';
 
-type End = Readonly<{
+type StoredJobEnd = Readonly<{
   outcome: JobState;
   token: number;
   finishedMs: number;
@@ -33,7 +33,7 @@ export type JobDocument = Omit<JobRecord, 'id' | 'state' | 'payload'> &
     /** For a running job: the election ID of the primary that granted its claim. */
     election?: string | undefined;
     /** Oldest first. A retried dead job has several entries. */
-    ends: readonly End[];
+    ends: readonly StoredJobEnd[];
     finishedMs?: number | undefined;
     keyUntilMs?: number | undefined;
   }>;
@@ -63,10 +63,10 @@ export const collectionsOf = (db: Db, name: string) => ({
 export const DOCUMENTS_VERSION = 1;
 
 /** A hint for queries that sort by ID. Without it, the server might scan all finished jobs. */
-export const BY_STATE = { state: 1, role: 1, _id: 1 } as const;
+export const STATE_INDEX = { state: 1, role: 1, _id: 1 } as const;
 
 /** Partial, because a client with the strict Stable API cannot use sparse indexes. Those have the default names. */
-const whereSet = (field: keyof JobDocument): IndexDescription => ({
+const partialIndexOn = (field: keyof JobDocument): IndexDescription => ({
   key: { [field]: 1 },
   name: `${field}_partial`,
   partialFilterExpression: { [field]: { $exists: true } },
@@ -75,26 +75,27 @@ const whereSet = (field: keyof JobDocument): IndexDescription => ({
 export const JOB_INDEXES: readonly IndexDescription[] = [
   { key: { level: 1, runAtMs: 1, _id: 1 } },
   { key: { keyLevel: 1, runAtMs: 1, _id: 1 } },
-  { key: BY_STATE },
+  { key: STATE_INDEX },
   { key: { runAtMs: 1 }, partialFilterExpression: { state: 'waiting' } },
-  { ...whereSet('key'), unique: true },
-  whereSet('keyUntilMs'),
-  whereSet('finishedMs'),
-  whereSet('uncountedFailures'),
+  { ...partialIndexOn('key'), unique: true },
+  partialIndexOn('keyUntilMs'),
+  partialIndexOn('finishedMs'),
+  partialIndexOn('uncountedFailures'),
 ];
 
-export const UNFINISHED: readonly JobRecord['state'][] = ['ready', 'running', 'waiting'];
+export const UNFINISHED_STATES: readonly JobRecord['state'][] = ['ready', 'running', 'waiting'];
 /** The maximum history entries per document, so that retries cannot grow it without limit. */
-const MOST_ENDS = 100;
+const MAX_HISTORY_ENTRIES = 100;
 
 export const suspectLevel = (role: string, priority: number): string => `${role} suspect ${priority}`;
-export const runOf = ({ id, token }: HeldJob): string => `${id} ${token}`;
-export const isUnfinished = ({ state }: JobDocument): boolean => UNFINISHED.some((one) => one === state);
+export const runIdOf = ({ id, token }: HeldJob): string => `${id} ${token}`;
+export const isUnfinished = ({ state }: JobDocument): boolean =>
+  UNFINISHED_STATES.some((candidate) => candidate === state);
 export const stateOf = ({ state }: JobDocument): JobState => (state === 'discarded' ? 'dead' : state);
 
 /** An ended job is mapped to `waiting`, so that no run appears to own it. */
 export function recordOf({ _id, state, payload = 'null', ...rest }: JobDocument): JobRecord {
-  const unfinished = UNFINISHED.find((one) => one === state) ?? 'waiting';
+  const unfinished = UNFINISHED_STATES.find((candidate) => candidate === state) ?? 'waiting';
   return { ...rest, id: _id, state: unfinished, payload: JSON.parse(payload) as Json };
 }
 
@@ -117,20 +118,20 @@ export function documentOf(
     fingerprint,
     level: state === 'ready' ? level : undefined,
     keyLevel: state === 'ready' ? `${level} ${limitKey}` : undefined,
-    run: state === 'running' ? runOf({ id: String(id), token: String(token) }) : undefined,
+    run: state === 'running' ? runIdOf({ id: String(id), token: String(token) }) : undefined,
     election: state === 'running' ? election : undefined,
     ends,
     finishedMs: undefined,
   };
   if (change.kind === 'kept') return document;
   const times = record.state === 'running' && { pickedUpMs: claimedMs - runAtMs, ranMs: nowMs - claimedMs };
-  const end: End = { outcome: state, token, finishedMs: nowMs, ...times };
-  const ended = { ...document, ends: [...ends, end].slice(-MOST_ENDS), finishedMs: nowMs };
-  return state === 'dead' ? { ...ended, error: change.reason } : retired(ended, nowMs);
+  const end: StoredJobEnd = { outcome: state, token, finishedMs: nowMs, ...times };
+  const ended = { ...document, ends: [...ends, end].slice(-MAX_HISTORY_ENTRIES), finishedMs: nowMs };
+  return state === 'dead' ? { ...ended, error: change.reason } : retireJob(ended, nowMs);
 }
 
 /** A job that can never run again loses its payload now, and its key after the retention. */
-export const retired = (document: JobDocument, nowMs: number): JobDocument => ({
+export const retireJob = (document: JobDocument, nowMs: number): JobDocument => ({
   ...document,
   revision: randomUUID(),
   payload: undefined,
@@ -139,9 +140,9 @@ export const retired = (document: JobDocument, nowMs: number): JobDocument => ({
 });
 
 /** Finds out what happened to a run that no longer owns its job. */
-export function settledBefore(document: JobDocument | null, { token }: HeldJob): Settled {
-  const end = document?.ends.find((one) => String(one.token) === token);
+export function findEarlierSettlement(document: JobDocument | null, { token }: HeldJob): Settled {
+  const end = document?.ends.find((candidate) => String(candidate.token) === token);
   if (end !== undefined) return { kind: 'already', state: end.outcome };
-  const isOwn = document?.owner !== undefined && String(document.token) === token;
-  return isOwn ? { kind: 'already', state: stateOf(document) } : { kind: 'stolen' };
+  const isSameRun = document?.owner !== undefined && String(document.token) === token;
+  return isSameRun ? { kind: 'already', state: stateOf(document) } : { kind: 'stolen' };
 }

@@ -6,12 +6,12 @@
  * as it does after any unknown outcome.
  */
 import type { ClientSession, Db } from 'mongodb';
-import { type Growth, pauseAfter } from '../../async/backoff.ts';
+import { type BackoffRange, pauseAfter } from '../../async/backoff.ts';
 import { loadOnce } from '../../async/load-once.ts';
 import { unlessAborted } from '../../async/time-limit.ts';
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { refused, refusedAs, textOf } from '../../core/errors.ts';
+import { optionError, describedOptionError, textOf } from '../../core/errors.ts';
 import { consoleLog, type Log } from '../../core/log.ts';
 import {
   type Check,
@@ -24,12 +24,12 @@ import {
 } from '../../core/options.ts';
 import { checkVersion } from '../../postgres/migrations.ts';
 import { checkJobs } from '../job.ts';
-import type { JobOutboxOf, JobStore } from '../job-store.ts';
-import { databaseOf, translate, translating } from './database.ts';
+import type { JobOutboxWriter, JobStore } from '../job-store.ts';
+import { createJobDatabase, translateError, withErrorTranslation } from './database.ts';
 import { DOCUMENTS_VERSION, JOB_INDEXES } from './documents.ts';
-import { leasesOf } from './leases.ts';
-import { operationsOf } from './operations.ts';
-import { handlerTransaction, recurrencesOf, writeJobs } from './transactions.ts';
+import { createLeaseOperations } from './leases.ts';
+import { createOperations } from './operations.ts';
+import { handlerTransaction, createRecurrenceOperations, writeJobs } from './transactions.ts';
 import { watchWakeUps } from './wake-ups.ts';
 
 export type MongodbJobsOptions = Readonly<{
@@ -39,7 +39,7 @@ export type MongodbJobsOptions = Readonly<{
    * Writes a handler's messages to your own outbox, in the session that completes the job. Without it, a job that
    * publishes is retried with `OUTBOX_MISSING`.
    */
-  outbox?: JobOutboxOf<ClientSession>;
+  outbox?: JobOutboxWriter<ClientSession>;
   /** The timeout for one store call, on the client and the server (default `5s`, at least `1ms`). */
   callTimeout?: Duration;
   /**
@@ -53,10 +53,10 @@ export type MongodbJobsOptions = Readonly<{
   log?: Log;
 }>;
 
-const COLLECTION = 'jobs';
+const DEFAULT_COLLECTION = 'jobs';
 /** The timeout for a migration. */
-const MIGRATION_LIMIT_MS = 600_000;
-const LISTEN_PAUSES: Growth = { minMs: 200, maxMs: 30_000 };
+const MIGRATION_TIMEOUT_MS = 600_000;
+const LISTENER_BACKOFF: BackoffRange = { minMs: 200, maxMs: 30_000 };
 
 /**
  * Creates the collections and their indexes. Several processes can call it at once. Rejects with ConfigError for an
@@ -69,18 +69,27 @@ export async function migrateMongodbJobs(
   db: Db,
   options: Pick<MongodbJobsOptions, 'collection'> = {},
 ): Promise<void> {
-  aDatabase('db', db);
-  checkOptions<typeof options>(options, { collection: aCollection });
-  const own = databaseOf(db, options.collection ?? COLLECTION, systemClock(), MIGRATION_LIMIT_MS);
+  checkDatabase('db', db);
+  checkOptions<typeof options>(options, { collection: checkCollectionName });
+  const database = createJobDatabase(
+    db,
+    options.collection ?? DEFAULT_COLLECTION,
+    systemClock(),
+    MIGRATION_TIMEOUT_MS,
+  );
   const migrate = async (): Promise<void> => {
-    await own.primary();
-    await own.jobs.createIndexes([...JOB_INDEXES]);
-    await own.leases.createIndexes([{ key: { untilMs: 1 } }]);
-    await own.starts.createIndexes([{ key: { atMs: 1, role: 1, limitKey: 1 } }]);
-    await own.numbers.updateOne({ _id: 'version' }, { $max: { n: DOCUMENTS_VERSION } }, { upsert: true });
+    await database.primary();
+    await database.jobs.createIndexes([...JOB_INDEXES]);
+    await database.leases.createIndexes([{ key: { untilMs: 1 } }]);
+    await database.starts.createIndexes([{ key: { atMs: 1, role: 1, limitKey: 1 } }]);
+    await database.numbers.updateOne(
+      { _id: 'version' },
+      { $max: { n: DOCUMENTS_VERSION } },
+      { upsert: true },
+    );
   };
-  await own.inTime('a migration', migrate).catch((error: unknown) => {
-    throw translate('a migration', error);
+  await database.inTime('a migration', migrate).catch((error: unknown) => {
+    throw translateError('a migration', error);
   });
 }
 
@@ -103,66 +112,66 @@ export async function migrateMongodbJobs(
  * );
  */
 export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<ClientSession> {
-  aDatabase('db', db);
+  checkDatabase('db', db);
   checkOptions<MongodbJobsOptions>(options, {
-    collection: aCollection,
+    collection: checkCollectionName,
     outbox: port(['add'], 'your own outbox, with the method add(session, job, messages)'),
     callTimeout: durationFrom('1ms'),
     rescueAfterStart: duration,
     clock: aClock,
     log: aLog,
   });
-  const { collection = COLLECTION, callTimeout = '5s', rescueAfterStart = '60s', outbox } = options;
+  const { collection = DEFAULT_COLLECTION, callTimeout = '5s', rescueAfterStart = '60s', outbox } = options;
   const { clock = systemClock(), log = consoleLog() } = options;
   const limitMs = Math.ceil(toMilliseconds(callTimeout));
-  const own = databaseOf(db, collection, clock, limitMs);
+  const database = createJobDatabase(db, collection, clock, limitMs);
 
   /** Checks the migration, because the collection would accept duplicate keys without its unique index. */
   const connect = async (): Promise<void> => {
     // A client whose first connection has failed stays closed until it is told to connect.
     await db.client.connect();
     // A standalone server may hold the collections too, restored from a dump.
-    await own.primary();
-    const found = (await own.numbers.findOne({ _id: 'version' }))?.n ?? 0;
-    checkVersion(`collection ${collection}`, found, DOCUMENTS_VERSION);
+    await database.primary();
+    const storedVersion = (await database.numbers.findOne({ _id: 'version' }))?.n ?? 0;
+    checkVersion(`collection ${collection}`, storedVersion, DOCUMENTS_VERSION);
   };
-  const ready = loadOnce(() => own.inTime('a connection', connect));
+  const ready = loadOnce(() => database.inTime('a connection', connect));
 
   return {
-    ...translating<Omit<JobStore<ClientSession>, 'write' | 'listen' | 'reserve'>>(own, ready, {
-      ...leasesOf(own, toMilliseconds(rescueAfterStart)),
-      ...operationsOf(own),
-      ...recurrencesOf(own),
-      begin: (held) => handlerTransaction(own, held, outbox),
+    ...withErrorTranslation<Omit<JobStore<ClientSession>, 'write' | 'listen' | 'reserve'>>(database, ready, {
+      ...createLeaseOperations(database, toMilliseconds(rescueAfterStart)),
+      ...createOperations(database),
+      ...createRecurrenceOperations(database),
+      begin: (held) => handlerTransaction(database, held, outbox),
       async submit(jobs) {
         const checked = checkJobs(jobs);
-        return own.retried(() => own.transact((session) => writeJobs(own, session, checked)));
+        return database.retried(() => database.transact((session) => writeJobs(database, session, checked)));
       },
       async wake(role) {
-        await own.wakeUps.updateOne({ _id: role }, { $inc: { n: 1 } }, { upsert: true });
+        await database.wakeUps.updateOne({ _id: role }, { $inc: { n: 1 } }, { upsert: true });
       },
     }),
     async write(session, jobs) {
       const checked = checkJobs(jobs);
       if (typeof session?.inTransaction !== 'function' || !session.inTransaction())
-        throw refusedAs(
+        throw describedOptionError(
           'tx',
           'not in a transaction',
           'a session inside withTransaction. To enqueue without a transaction, use submit',
         );
       await ready();
-      return writeJobs(own, session, checked);
+      return writeJobs(database, session, checked);
     },
-    async listen(woken, signal) {
+    async listen(onWake, signal) {
       let failures = 0;
-      const heard = (role?: string): void => {
+      const handleWakeUp = (role?: string): void => {
         failures = 0;
-        woken(role);
+        onWake(role);
       };
       while (!signal.aborted) {
         try {
           await unlessAborted(signal, ready);
-          await watchWakeUps(db, own.wakeUps.collectionName, heard, { clock, limitMs, signal });
+          await watchWakeUps(db, database.wakeUps.collectionName, handleWakeUp, { clock, limitMs, signal });
         } catch (error) {
           if (signal.aborted) return;
           log.warn('The wake-up listener failed. Workers poll for jobs until it reconnects.', {
@@ -170,15 +179,15 @@ export function mongodbJobs(db: Db, options: MongodbJobsOptions = {}): JobStore<
             error: textOf(error),
           });
         }
-        await sleep(clock, pauseAfter((failures += 1), LISTEN_PAUSES) * (0.5 + Math.random()), signal);
+        await sleep(clock, pauseAfter((failures += 1), LISTENER_BACKOFF) * (0.5 + Math.random()), signal);
       }
     },
   };
 }
 
-const aDatabase = port(['collection', 'command'], "a MongoDB database, for example client.db('shop')");
+const checkDatabase = port(['collection', 'command'], "a MongoDB database, for example client.db('shop')");
 
-const aCollection: Check = (path, value) => {
+const checkCollectionName: Check = (path, value) => {
   if (typeof value !== 'string' || !/^[A-Za-z_][\w-]{0,62}$/.test(value))
-    throw refused(path, value, 'a letter or "_", followed by up to 62 letters, digits, "_" or "-"');
+    throw optionError(path, value, 'a letter or "_", followed by up to 62 letters, digits, "_" or "-"');
 };

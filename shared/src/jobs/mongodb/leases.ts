@@ -18,62 +18,68 @@ import type {
   Settlement,
 } from '../job-store.ts';
 import { claimJobs } from './claims.ts';
-import { CONTENTION_MS, type Database, isContention, isDuplicate, mapAtOnce } from './database.ts';
 import {
-  BY_STATE,
+  CONTENTION_RETRY_MS,
+  type Database,
+  isContention,
+  isDuplicate,
+  mapConcurrently,
+} from './database.ts';
+import {
+  STATE_INDEX,
   documentOf,
   type JobDocument,
   recordOf,
-  runOf,
-  settledBefore,
+  runIdOf,
+  findEarlierSettlement,
   stateOf,
 } from './documents.ts';
 
 type Leases = Pick<JobStore<unknown>, 'exchange' | 'adopt' | 'rescue'>;
 
-export function leasesOf(db: Database, afterElectionMs: number): Leases {
+export function createLeaseOperations(db: Database, electionGraceMs: number): Leases {
   /** When any worker first saw this primary. Only administrators can read the actual election time. */
-  let elected: Readonly<{ _id: string; n: number }> | null = null;
-  const electedMs = async (election: string, nowMs: number): Promise<number> => {
+  let electionRecord: Readonly<{ _id: string; n: number }> | null = null;
+  const readElectionTimeMs = async (election: string, nowMs: number): Promise<number> => {
     const _id = `election ${election}`;
-    if (elected?._id !== _id) {
+    if (electionRecord?._id !== _id) {
       const options = { upsert: true, returnDocument: 'after' } as const;
-      elected = await db.numbers.findOneAndUpdate({ _id }, { $setOnInsert: { n: nowMs } }, options);
+      electionRecord = await db.numbers.findOneAndUpdate({ _id }, { $setOnInsert: { n: nowMs } }, options);
     }
-    return elected?.n ?? nowMs;
+    return electionRecord?.n ?? nowMs;
   };
 
   return {
-    async exchange(owner, call, what) {
+    async exchange(owner, call, request) {
       // The claim comes first, so that it does not take what this call releases.
-      const claimed = what.claim === undefined ? [] : await claimJobs(db, { owner, call }, what.claim);
-      return { ...(await renewAndSettle(db, what)), claimed };
+      const claimed = request.claim === undefined ? [] : await claimJobs(db, { owner, call }, request.claim);
+      return { ...(await renewAndSettle(db, request)), claimed };
     },
     async adopt(owner, call) {
       // A majority read does not wait for pending writes. This write waits until every earlier claim has reached a
       // majority.
       await db.numbers.updateOne({ _id: 'adoptions' }, { $inc: { n: 1 } }, { upsert: true });
-      const options = { sort: { _id: 1 }, hint: BY_STATE, readConcern: { level: 'majority' } } as const;
-      const found = await db.jobs.find({ state: 'running', owner, call }, options).toArray();
-      return found.map((document) => claimedJob(recordOf(document)));
+      const options = { sort: { _id: 1 }, hint: STATE_INDEX, readConcern: { level: 'majority' } } as const;
+      const claimedDocuments = await db.jobs.find({ state: 'running', owner, call }, options).toArray();
+      return claimedDocuments.map((document) => claimedJob(recordOf(document)));
     },
     async rescue(limit, { judgeLeases = true, onDead } = {}) {
       const { nowMs, election } = await db.primary();
       const due = await db.jobs
         .find({ state: 'waiting', runAtMs: { $lte: nowMs } }, { sort: { runAtMs: 1 }, limit })
         .toArray();
-      const promoted = await mapAtOnce(due, async (seen) => {
+      const promoted = await mapConcurrently(due, async (seen) => {
         const record = promote(recordOf(seen), nowMs);
         return record !== undefined && db.replace(seen, documentOf(seen, { kind: 'kept', record }, nowMs));
       });
-      const mayRescue = nowMs >= (await electedMs(election, nowMs)) + afterElectionMs;
-      const expired = judgeLeases && mayRescue ? await expiredRuns(db, nowMs, limit) : [];
-      const states = await mapAtOnce(expired, async (seen) => {
+      const mayRescue = nowMs >= (await readElectionTimeMs(election, nowMs)) + electionGraceMs;
+      const expired = judgeLeases && mayRescue ? await findExpiredRuns(db, nowMs, limit) : [];
+      const states = await mapConcurrently(expired, async (seen) => {
         const state = await rescueRun(db, seen, nowMs);
         if (state === 'dead') onDead?.(jobOf(recordOf(seen)));
         return state;
       });
-      const countOf = (state: JobState): number => states.filter((one) => one === state).length;
+      const countOf = (state: JobState): number => states.filter((candidate) => candidate === state).length;
       return {
         promoted: promoted.filter(Boolean).length,
         rescued: countOf('ready'),
@@ -85,19 +91,19 @@ export function leasesOf(db: Database, afterElectionMs: number): Leases {
   };
 }
 
-async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<ExchangeAnswer, 'claimed'>> {
-  const ids = [...what.renew, ...what.settle.map(({ held }) => held)].map(({ id }) => Number(id));
+async function renewAndSettle(db: Database, request: Exchange): Promise<Omit<ExchangeAnswer, 'claimed'>> {
+  const ids = [...request.renew, ...request.settle.map(({ held }) => held)].map(({ id }) => Number(id));
   if (ids.length === 0) return { renewed: [], settled: [] };
-  const [{ nowMs, election }, found] = await Promise.all([
+  const [{ nowMs, election }, jobDocuments] = await Promise.all([
     db.primary(),
     db.jobs.find({ _id: { $in: ids } }).toArray(),
   ]);
-  const documents = new Map(found.map((document) => [String(document._id), document]));
+  const documents = new Map(jobDocuments.map((document) => [String(document._id), document]));
 
-  const renewed = await mapAtOnce(what.renew, async ({ leaseMs, ...held }): Promise<Renewed> => {
+  const renewed = await mapConcurrently(request.renew, async ({ leaseMs, ...held }): Promise<Renewed> => {
     const document = documents.get(held.id);
-    if (document?.run !== runOf(held)) return { kind: 'lost' };
-    const lease = { _id: runOf(held), isRevoked: { $exists: false } };
+    if (document?.run !== runIdOf(held)) return { kind: 'lost' };
+    const lease = { _id: runIdOf(held), isRevoked: { $exists: false } };
     const renewal = () =>
       db.leases.updateOne(lease, { $max: { untilMs: nowMs + leaseMs } }, { upsert: true });
     // The first insert may have collided with a delayed earlier renewal of this run, so try twice.
@@ -105,13 +111,13 @@ async function renewAndSettle(db: Database, what: Exchange): Promise<Omit<Exchan
       ? { kind: 'renewed', cancelAsked: document.cancelAsked }
       : { kind: 'lost' };
   });
-  const settled = await mapAtOnce(what.settle, ({ held, ending }) => {
+  const settled = await mapConcurrently(request.settle, ({ held, ending }) => {
     const document = documents.get(held.id) ?? null;
-    const isExcused = isDriverFailure(ending) && (document?.election ?? election) !== election;
+    const isCausedByElection = isDriverFailure(ending) && (document?.election ?? election) !== election;
     return settleRun(
       db,
       document,
-      { held, ending: isExcused ? { ...ending, counts: false } : ending },
+      { held, ending: isCausedByElection ? { ...ending, counts: false } : ending },
       nowMs,
     );
   });
@@ -129,7 +135,7 @@ const isDriverFailure = (ending: Ending): ending is Extract<Ending, { kind: 'fai
  */
 async function settleRun(
   db: Database,
-  found: JobDocument | null,
+  initialDocument: JobDocument | null,
   { held, ending }: Settlement,
   nowMs: number,
 ): Promise<Settled> {
@@ -138,17 +144,17 @@ async function settleRun(
     return change && documentOf(seen, change, nowMs);
   };
   const write = async (session?: ClientSession): Promise<Settled> => {
-    const { document, isChanged } = await db.change(found, decide, session);
-    return isChanged ? { kind: 'settled', state: stateOf(document) } : settledBefore(document, held);
+    const { document, isChanged } = await db.change(initialDocument, decide, session);
+    return isChanged ? { kind: 'settled', state: stateOf(document) } : findEarlierSettlement(document, held);
   };
   if (ending.kind === 'done') return write();
   try {
-    return await db.retried(() => db.transact(write), CONTENTION_MS);
+    return await db.retried(() => db.transact(write), CONTENTION_RETRY_MS);
   } catch (error) {
     if (!isContention(error)) throw error;
     if (ending.kind === 'released' || (ending.kind === 'failed' && !ending.counts)) {
       const mark = { $set: { isReleased: true }, $max: { untilMs: nowMs } } as const;
-      await db.leases.updateOne({ _id: runOf(held) }, mark, { upsert: true });
+      await db.leases.updateOne({ _id: runIdOf(held) }, mark, { upsert: true });
     }
     return { kind: 'refused', error };
   }
@@ -156,7 +162,7 @@ async function settleRun(
 
 type ExpiredRun = JobDocument & Readonly<{ lease: readonly Readonly<{ isReleased?: true }>[] }>;
 
-const expiredRuns = (db: Database, nowMs: number, limit: number): Promise<ExpiredRun[]> =>
+const findExpiredRuns = (db: Database, nowMs: number, limit: number): Promise<ExpiredRun[]> =>
   db.jobs
     .aggregate<ExpiredRun>([
       { $match: { state: 'running', leaseUntilMs: { $lt: nowMs } } },

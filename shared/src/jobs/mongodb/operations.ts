@@ -3,52 +3,53 @@
  */
 import type { Filter, Hint } from 'mongodb';
 import { cancel, CRASHED, jobOf, relaunch } from '../decide.ts';
-import { FAILING_AFTER, SAMPLE_EVERY_MS, SAMPLE_RETENTION_MS, windowOf } from '../health.ts';
+import { FAILING_THRESHOLD, SAMPLE_INTERVAL_MS, SAMPLE_RETENTION_MS, summarizePeriod } from '../health.ts';
 import { PRIORITIES } from '../job.ts';
-import { type JobStore, LOG_RETENTION_MS, MOST_COUNTED } from '../job-store.ts';
+import { type JobStore, LOG_RETENTION_MS, MAX_JOB_COUNT } from '../job-store.ts';
 import type { JobView, JobViews } from '../job-views.ts';
-import { LONGEST_PERIOD_MS } from '../limits.ts';
-import { type Database, mapAtOnce } from './database.ts';
+import { MAX_PERIOD_MS } from '../limits.ts';
+import { type Database, mapConcurrently } from './database.ts';
 import {
-  BY_STATE,
+  STATE_INDEX,
   documentOf,
   isUnfinished,
   type JobDocument,
   recordOf,
-  retired,
+  retireJob,
   stateOf,
   suspectLevel,
-  UNFINISHED,
+  UNFINISHED_STATES,
 } from './documents.ts';
-import { FREE_KEY } from './transactions.ts';
+import { RELEASE_KEY_UPDATE } from './transactions.ts';
 
 type Operations = Pick<
   JobStore<unknown>,
   'cancel' | 'dead' | 'relaunch' | 'discard' | 'look' | 'vitals' | 'tidy'
 >;
-type Jobs = Filter<JobDocument>;
+type JobFilter = Filter<JobDocument>;
 
 /** The documents per delete, and the deletes per call. */
-const BATCH = 1_000;
-const BATCHES = 20;
+const BATCH_SIZE = 1_000;
+const MAX_BATCHES = 20;
 /** The pick-up time is computed from at most this many recent jobs. */
-const JUDGED_RUNS = 10_000;
+const MAX_SAMPLED_RUNS = 10_000;
 /** An expired lease is kept for longer than any renewal can be in flight. */
 const LEASE_RETENTION_MS = 86_400_000;
 
-export function operationsOf(db: Database): Operations {
-  const count = (filter: Jobs): Promise<number> => db.jobs.countDocuments(filter, { limit: MOST_COUNTED });
+export function createOperations(db: Database): Operations {
+  const count = (filter: JobFilter): Promise<number> =>
+    db.jobs.countDocuments(filter, { limit: MAX_JOB_COUNT });
   const backlogAt = async (nowMs: number): Promise<number> => {
     const [ready, due] = await Promise.all([
       count({ state: 'ready' }),
       count({ state: 'waiting', runAtMs: { $lte: nowMs } }),
     ]);
-    return Math.min(MOST_COUNTED, ready + due);
+    return Math.min(MAX_JOB_COUNT, ready + due);
   };
-  const longestWait = async (filter: Jobs, nowMs: number): Promise<number> => {
+  const longestWait = async (filter: JobFilter, nowMs: number): Promise<number> => {
     const stages = [
       { $match: filter },
-      { $limit: MOST_COUNTED },
+      { $limit: MAX_JOB_COUNT },
       { $group: { _id: null, sinceMs: { $min: '$runAtMs' } } },
     ];
     const [oldest] = await db.jobs.aggregate<{ sinceMs: number }>(stages).toArray();
@@ -59,15 +60,19 @@ export function operationsOf(db: Database): Operations {
     next: (dead: JobDocument, nowMs: number) => JobDocument,
   ) => {
     const { nowMs } = await db.primary();
-    const found = await db.jobs.find({ _id: { $in: ids.map(Number) }, state: 'dead' }).toArray();
-    return (await mapAtOnce(found, (dead) => db.replace(dead, next(dead, nowMs)))).filter(Boolean).length;
+    const matches = await db.jobs.find({ _id: { $in: ids.map(Number) }, state: 'dead' }).toArray();
+    return (await mapConcurrently(matches, (dead) => db.replace(dead, next(dead, nowMs)))).filter(Boolean)
+      .length;
   };
-  const inBatches = async (filter: Jobs, write: (batch: Jobs) => Promise<number>): Promise<number> => {
+  const inBatches = async (
+    filter: JobFilter,
+    write: (batch: JobFilter) => Promise<number>,
+  ): Promise<number> => {
     let sum = 0;
-    for (let left = BATCHES; left > 0; left -= 1) {
-      const found = await db.jobs.find(filter, { projection: { _id: 1 }, limit: BATCH }).toArray();
-      if (found.length > 0) sum += await write({ _id: { $in: found.map(({ _id }) => _id) } });
-      if (found.length < BATCH) break;
+    for (let batchesLeft = MAX_BATCHES; batchesLeft > 0; batchesLeft -= 1) {
+      const matches = await db.jobs.find(filter, { projection: { _id: 1 }, limit: BATCH_SIZE }).toArray();
+      if (matches.length > 0) sum += await write({ _id: { $in: matches.map(({ _id }) => _id) } });
+      if (matches.length < BATCH_SIZE) break;
     }
     return sum;
   };
@@ -82,7 +87,7 @@ export function operationsOf(db: Database): Operations {
       return document.state === 'running' ? 'requested' : 'cancelled';
     },
     async dead({ role, limit, after }) {
-      const { documents, next } = await pageOf(db, { state: 'dead', ...ofRole(role) }, limit, after);
+      const { documents, next } = await pageOf(db, { state: 'dead', ...roleFilter(role) }, limit, after);
       const items = documents.map((dead) => ({
         ...jobOf(recordOf(dead)),
         reason: dead.error ?? CRASHED,
@@ -94,9 +99,9 @@ export function operationsOf(db: Database): Operations {
       changeDead(ids, (dead, nowMs) =>
         documentOf(dead, { kind: 'kept', record: relaunch(recordOf(dead), nowMs) }, nowMs),
       ),
-    discard: (ids) => changeDead(ids, (dead, nowMs) => retired({ ...dead, state: 'discarded' }, nowMs)),
+    discard: (ids) => changeDead(ids, (dead, nowMs) => retireJob({ ...dead, state: 'discarded' }, nowMs)),
     async look(role) {
-      const inState = (state: JobDocument['state']) => count({ state, ...ofRole(role) });
+      const inState = (state: JobDocument['state']) => count({ state, ...roleFilter(role) });
       const roles = role === undefined ? await readyRoles(db) : [role];
       const [ready, waiting, running, dead, suspects] = await Promise.all([
         inState('ready'),
@@ -104,7 +109,9 @@ export function operationsOf(db: Database): Operations {
         inState('running'),
         inState('dead'),
         count({
-          level: { $in: roles.flatMap((one) => PRIORITIES.map((priority) => suspectLevel(one, priority))) },
+          level: {
+            $in: roles.flatMap((roleName) => PRIORITIES.map((priority) => suspectLevel(roleName, priority))),
+          },
         }),
       ]);
       return { ready, waiting, running, dead, suspects };
@@ -112,17 +119,17 @@ export function operationsOf(db: Database): Operations {
     async vitals(windowMs) {
       const { nowMs } = await db.primary();
       const inWindow = { $gt: nowMs - windowMs };
-      const newest = {
+      const newestFirst = {
         sort: { finishedMs: -1 },
-        limit: JUDGED_RUNS,
+        limit: MAX_SAMPLED_RUNS,
         projection: { 'ends.pickedUpMs': 1 },
       } as const;
       const [backlog, dead, failing, samples, finished, readyMs, dueMs] = await Promise.all([
         backlogAt(nowMs),
         count({ state: 'dead' }),
-        count({ state: { $in: UNFINISHED }, uncountedFailures: { $gte: FAILING_AFTER } }),
+        count({ state: { $in: UNFINISHED_STATES }, uncountedFailures: { $gte: FAILING_THRESHOLD } }),
         db.samples.find({ _id: inWindow }).toArray(),
-        db.jobs.find({ finishedMs: inWindow }, newest).toArray(),
+        db.jobs.find({ finishedMs: inWindow }, newestFirst).toArray(),
         longestWait({ state: 'ready' }, nowMs),
         longestWait({ state: 'waiting', runAtMs: { $lte: nowMs } }, nowMs),
       ]);
@@ -133,25 +140,25 @@ export function operationsOf(db: Database): Operations {
         longestWaitMs,
         dead,
         ...(failing > 0 && { failing }),
-        ...windowOf(samples, waitsMs),
+        ...summarizePeriod(samples, waitsMs),
         snapshot: undefined,
         unseen: [],
       };
     },
     async tidy() {
       const { nowMs } = await db.primary();
-      const minute = { _id: nowMs - (nowMs % SAMPLE_EVERY_MS) };
+      const minute = { _id: nowMs - (nowMs % SAMPLE_INTERVAL_MS) };
       await db.samples.updateOne(
         minute,
         { $setOnInsert: { backlog: await backlogAt(nowMs) } },
         { upsert: true },
       );
       await db.samples.deleteMany({ _id: { $lt: nowMs - SAMPLE_RETENTION_MS } });
-      await db.starts.deleteMany({ atMs: { $lt: nowMs - LONGEST_PERIOD_MS } });
+      await db.starts.deleteMany({ atMs: { $lt: nowMs - MAX_PERIOD_MS } });
       await db.leases.deleteMany({ untilMs: { $lt: nowMs - LEASE_RETENTION_MS } });
       const keys = await inBatches(
         { keyUntilMs: { $lte: nowMs } },
-        async (batch) => (await db.jobs.updateMany(batch, FREE_KEY)).modifiedCount,
+        async (batch) => (await db.jobs.updateMany(batch, RELEASE_KEY_UPDATE)).modifiedCount,
       );
       const logged = await inBatches(
         { finishedMs: { $lte: nowMs - LOG_RETENTION_MS }, state: { $ne: 'dead' }, key: { $exists: false } },
@@ -162,16 +169,22 @@ export function operationsOf(db: Database): Operations {
   };
 }
 
-export const viewsOf = (db: Database): JobViews => ({
+export const createJobViews = (db: Database): JobViews => ({
   async list({ role, state, pageSize, pageToken }) {
-    const filter = { state: state ?? { $in: UNFINISHED }, ...ofRole(role) };
+    const filter = { state: state ?? { $in: UNFINISHED_STATES }, ...roleFilter(role) };
     const { documents, next } = await pageOf(db, filter, pageSize, pageToken);
     return { jobs: documents.map(viewOf), ...(next !== undefined && { nextPageToken: next }) };
   },
   async finished({ role: onlyRole, state, pageSize, pageToken }) {
     // Most documents are done, so reading by ID fills a page sooner than sorting all of them.
-    const hint = state === 'done' && onlyRole === undefined ? { _id: 1 } : BY_STATE;
-    const { documents, next } = await pageOf(db, { state, ...ofRole(onlyRole) }, pageSize, pageToken, hint);
+    const hint = state === 'done' && onlyRole === undefined ? { _id: 1 } : STATE_INDEX;
+    const { documents, next } = await pageOf(
+      db,
+      { state, ...roleFilter(onlyRole) },
+      pageSize,
+      pageToken,
+      hint,
+    );
     const jobs = documents.map(({ _id, role, kind, attempts, finishedMs = 0 }) => ({
       id: String(_id),
       role,
@@ -227,20 +240,20 @@ async function readyRoles(db: Database): Promise<readonly string[]> {
   return (await db.jobs.aggregate<{ _id: string }>(stages).toArray()).map(({ _id }) => _id);
 }
 
-const ofRole = (role: string | undefined) => (role === undefined ? {} : { role });
+const roleFilter = (role: string | undefined) => (role === undefined ? {} : { role });
 
 /** Newest first. */
 async function pageOf(
   db: Database,
-  filter: Jobs,
+  filter: JobFilter,
   size: number,
   after: string | undefined,
-  hint: Hint = BY_STATE,
+  hint: Hint = STATE_INDEX,
 ) {
-  const older = after === undefined ? {} : { _id: { $lt: Number(after) } };
-  const found = await db.jobs
-    .find({ ...filter, ...older }, { sort: { _id: -1 }, limit: size + 1, hint })
+  const cursorFilter = after === undefined ? {} : { _id: { $lt: Number(after) } };
+  const matches = await db.jobs
+    .find({ ...filter, ...cursorFilter }, { sort: { _id: -1 }, limit: size + 1, hint })
     .toArray();
-  const documents = found.slice(0, size);
-  return { documents, next: found.length > size ? String(documents.at(-1)?._id) : undefined };
+  const documents = matches.slice(0, size);
+  return { documents, next: matches.length > size ? String(documents.at(-1)?._id) : undefined };
 }

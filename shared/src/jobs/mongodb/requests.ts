@@ -19,7 +19,7 @@ export type Requests = Readonly<{
 export const MAX_PARALLEL_REQUESTS = 16;
 const MAX_SERVER_TIME_MS = 2 ** 31 - 1;
 /** The driver applies the signal only to the request for a cursor's first batch, which holds up to 16 MB. */
-const ONE_BATCH = 1_000_000;
+const SINGLE_BATCH_SIZE = 1_000_000;
 
 export function createRequests(db: Db, clock: Clock, limitMs: number): Requests {
   const sendOnce = <Result>(request: Request<Result>, onTimeout?: () => void): Promise<Result> => {
@@ -64,7 +64,7 @@ const OPTIONS_POSITION = {
 } as const;
 
 /** A promise, or a cursor for `find` and `aggregate`. */
-type Pending = Promise<unknown> & Readonly<{ toArray(): Promise<unknown> }>;
+type DriverResult = Promise<unknown> & Readonly<{ toArray(): Promise<unknown> }>;
 
 /** A collection whose requests have timeouts. Its cursors support only `toArray`. */
 export type LimitedCollection<Schema extends Document> = Pick<
@@ -77,19 +77,19 @@ export function limitCollection<Schema extends Document>(
   { send, maxTimeMS }: Requests,
 ): LimitedCollection<Schema> {
   const methods = Object.entries(OPTIONS_POSITION).map(([name, position]) => {
-    const call = (given: readonly (object | undefined)[], limits: object): Pending =>
-      (Reflect.get(collection, name) as (...all: object[]) => Pending).apply(collection, [
-        ...Array.from({ length: position }, (_, index) => given[index] ?? {}),
-        { ...given[position], maxTimeMS, ...limits },
+    const call = (args: readonly (object | undefined)[], limits: object): DriverResult =>
+      (Reflect.get(collection, name) as (...driverArgs: object[]) => DriverResult).apply(collection, [
+        ...Array.from({ length: position }, (_, index) => args[index] ?? {}),
+        { ...args[position], maxTimeMS, ...limits },
       ]);
     return name === 'find' || name === 'aggregate'
       ? [
           name,
-          (...given: object[]) => ({
-            toArray: () => send((signal) => call(given, { signal, batchSize: ONE_BATCH }).toArray()),
+          (...args: object[]) => ({
+            toArray: () => send((signal) => call(args, { signal, batchSize: SINGLE_BATCH_SIZE }).toArray()),
           }),
         ]
-      : [name, (...given: object[]) => send((signal) => call(given, { signal }))];
+      : [name, (...args: object[]) => send((signal) => call(args, { signal }))];
   });
   return { ...Object.fromEntries(methods), collectionName: collection.collectionName };
 }

@@ -10,15 +10,15 @@ import { fingerprintOf, keyHash, newRecord, settle } from '../decide.ts';
 import { type CheckedJob, checkJobs, type Completion, type Enqueued } from '../job.ts';
 import {
   type HeldJob,
-  type JobOutboxOf,
+  type JobOutboxWriter,
   type JobStore,
   type JobTransaction,
-  keyConflict,
+  keyConflictError,
   type RecurrenceId,
   type Settled,
 } from '../job-store.ts';
-import { type Database, isAborted, isTransient, mapAtOnce, translate } from './database.ts';
-import { documentOf, type JobDocument, recordOf, settledBefore, stateOf } from './documents.ts';
+import { type Database, isAborted, isTransient, mapConcurrently, translateError } from './database.ts';
+import { documentOf, type JobDocument, recordOf, findEarlierSettlement, stateOf } from './documents.ts';
 
 /** Rejects with the errors of the driver. */
 export async function writeJobs(
@@ -29,33 +29,33 @@ export async function writeJobs(
   if (jobs.length === 0) return [];
   const [{ nowMs }, firstId] = await Promise.all([db.primary(), reserveIds(db, jobs.length)]);
   const keys = jobs.map(({ key }) => (key === undefined ? undefined : keyHash(key)));
-  const holders = await holdersOf(
+  const jobsByKey = await findJobsByKey(
     db,
     session,
     keys.filter((key) => key !== undefined),
     nowMs,
   );
-  const fresh: JobDocument[] = [];
-  const answers = jobs.map((job, index): Enqueued => {
+  const newDocuments: JobDocument[] = [];
+  const results = jobs.map((job, index): Enqueued => {
     const key = keys[index];
     const fingerprint = key && fingerprintOf(job);
-    const holder = holders.get(key);
-    if (holder !== undefined) {
-      const id = String(holder._id);
-      return holder.fingerprint === fingerprint
-        ? { kind: 'repeated', id, state: stateOf(holder) }
+    const existingJob = jobsByKey.get(key);
+    if (existingJob !== undefined) {
+      const id = String(existingJob._id);
+      return existingJob.fingerprint === fingerprint
+        ? { kind: 'repeated', id, state: stateOf(existingJob) }
         : { kind: 'conflict', first: id };
     }
     const record = newRecord(job, firstId + index, key, nowMs);
     const document = documentOf({ fingerprint, ends: [] }, { kind: 'kept', record }, nowMs);
-    fresh.push(document);
-    if (key !== undefined) holders.set(key, document);
+    newDocuments.push(document);
+    if (key !== undefined) jobsByKey.set(key, document);
     return { kind: 'enqueued', id: String(record.id) };
   });
   // Insert in key order, so that one of two batches with the same keys always succeeds.
-  const sorted = fresh.toSorted(({ key: one = '' }, { key: other = '' }) => (one < other ? -1 : 1));
+  const sorted = newDocuments.toSorted(({ key: one = '' }, { key: other = '' }) => (one < other ? -1 : 1));
   if (sorted.length > 0) await db.jobs.insertMany(sorted, { session });
-  return answers;
+  return results;
 }
 
 /**
@@ -71,41 +71,44 @@ async function reserveIds(db: Database, count: number): Promise<number> {
 }
 
 /** The jobs that hold these keys. A key whose retention is over is freed. */
-async function holdersOf(
+async function findJobsByKey(
   db: Database,
   session: ClientSession,
   keys: readonly string[],
   nowMs: number,
 ): Promise<Map<string | undefined, JobDocument>> {
-  const found = keys.length === 0 ? [] : await db.jobs.find({ key: { $in: keys } }, { session }).toArray();
-  const { held = [], expired = [] } = Object.groupBy(found, ({ keyUntilMs = Infinity }) =>
+  const documents =
+    keys.length === 0 ? [] : await db.jobs.find({ key: { $in: keys } }, { session }).toArray();
+  const { held = [], expired = [] } = Object.groupBy(documents, ({ keyUntilMs = Infinity }) =>
     keyUntilMs > nowMs ? 'held' : 'expired',
   );
   if (expired.length > 0)
-    await db.jobs.updateMany({ _id: { $in: expired.map(({ _id }) => _id) } }, FREE_KEY, { session });
+    await db.jobs.updateMany({ _id: { $in: expired.map(({ _id }) => _id) } }, RELEASE_KEY_UPDATE, {
+      session,
+    });
   return new Map(held.map((document) => [document.key, document]));
 }
 
-export const FREE_KEY = { $unset: { key: true, fingerprint: true, keyUntilMs: true } } as const;
+export const RELEASE_KEY_UPDATE = { $unset: { key: true, fingerprint: true, keyUntilMs: true } } as const;
 
-export function recurrencesOf(db: Database): Pick<JobStore<unknown>, 'recurrences' | 'recur'> {
+export function createRecurrenceOperations(db: Database): Pick<JobStore<unknown>, 'recurrences' | 'recur'> {
   const idOf = ({ role, name, cron }: RecurrenceId): string => `${role} ${name} ${cron}`;
   return {
     async recurrences(ids) {
       const { nowMs } = await db.primary();
-      const madeMs = await mapAtOnce(ids.map(idOf), async (_id) => {
-        const known = await db.recurrences.findOneAndUpdate(
+      const madeMs = await mapConcurrently(ids.map(idOf), async (_id) => {
+        const existing = await db.recurrences.findOneAndUpdate(
           { _id },
           { $setOnInsert: { madeMs: nowMs } },
           { upsert: true },
         );
-        return known?.madeMs ?? nowMs;
+        return existing?.madeMs ?? nowMs;
       });
       return { nowMs, madeMs };
     },
     async recur({ id, fromMs, toMs, jobs }) {
       const checked = checkJobs(jobs);
-      const decide = async (session: ClientSession): Promise<boolean> => {
+      const advanceProgress = async (session: ClientSession): Promise<boolean> => {
         const seen = { _id: idOf(id), madeMs: fromMs };
         const { matchedCount } = await db.recurrences.updateOne(
           seen,
@@ -115,7 +118,7 @@ export function recurrencesOf(db: Database): Pick<JobStore<unknown>, 'recurrence
         if (matchedCount === 1) await writeJobs(db, session, checked);
         return matchedCount === 1;
       };
-      return db.retried(() => db.transact(decide));
+      return db.retried(() => db.transact(advanceProgress));
     },
   };
 }
@@ -123,7 +126,7 @@ export function recurrencesOf(db: Database): Pick<JobStore<unknown>, 'recurrence
 export async function handlerTransaction(
   db: Database,
   held: HeldJob,
-  outbox: JobOutboxOf<ClientSession> | undefined,
+  outbox: JobOutboxWriter<ClientSession> | undefined,
 ): Promise<JobTransaction<ClientSession>> {
   const { election } = await db.primary();
   const isSamePrimary = (): Promise<boolean> =>
@@ -142,11 +145,11 @@ export async function handlerTransaction(
     const { nowMs } = await db.primary();
     const seen = await db.jobs.findOne({ _id: Number(held.id) }, { session });
     const change = seen && settle(recordOf(seen), held, { kind: 'done' }, nowMs);
-    if (!change) return settledBefore(seen, held);
+    if (!change) return findEarlierSettlement(seen, held);
     const conflict = (await writeJobs(db, session, checkJobs(enqueue))).find(
-      (one) => one.kind === 'conflict',
+      (result) => result.kind === 'conflict',
     );
-    if (conflict !== undefined) throw keyConflict(conflict.first);
+    if (conflict !== undefined) throw keyConflictError(conflict.first);
     if (publish.length > 0) {
       const text =
         'The handler returned messages to publish, but the store has no outbox. Use mongodbJobs(db, { outbox }).';
@@ -181,9 +184,9 @@ export async function handlerTransaction(
             error: new TransientError('TRANSACTION_TIMED_OUT', text, { cause: error }),
           };
         }
-        const known = translate('a completion', error);
-        if (known instanceof TransientError) throw known;
-        return { kind: 'refused', error: known };
+        const translated = translateError('a completion', error);
+        if (translated instanceof TransientError) throw translated;
+        return { kind: 'refused', error: translated };
       }
     },
     async rollback() {

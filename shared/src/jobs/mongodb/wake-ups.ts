@@ -19,17 +19,19 @@ const IDLE_MS = 1_000;
 export async function watchWakeUps(
   db: Db,
   collection: string,
-  woken: (role?: string) => void,
+  onWake: (role?: string) => void,
   { clock, limitMs, signal }: Readonly<{ clock: Clock; limitMs: number; signal: AbortSignal }>,
 ): Promise<void> {
   await db.client.withSession(async (session) => {
     const options = { session, readPreference: 'primary', useBigInt64: true } as const;
     const send = (command: Document): Promise<Cursor> =>
-      withSignal(clock, IDLE_MS + limitMs, signal, async (limited) => {
+      withSignal(clock, IDLE_MS + limitMs, signal, async (timeoutSignal) => {
         const { cursor } = await db
-          .command(command, { ...options, signal: limited })
+          .command(command, { ...options, signal: timeoutSignal })
           .catch((error: unknown) => {
-            throw limited.aborted ? storeUnavailable('The MongoDB change stream stopped responding.') : error;
+            throw timeoutSignal.aborted
+              ? storeUnavailable('The MongoDB change stream stopped responding.')
+              : error;
           });
         return { ...cursor, id: BigInt(cursor.id) };
       });
@@ -39,10 +41,10 @@ export async function watchWakeUps(
       cursor: { batchSize: 0 },
     });
     // Wake-ups from before the stream was open are lost.
-    woken();
+    onWake();
     while (cursor.id !== 0n) {
       cursor = await send({ getMore: cursor.id, collection, maxTimeMS: IDLE_MS });
-      for (const { documentKey } of cursor.nextBatch ?? []) if (documentKey) woken(documentKey._id);
+      for (const { documentKey } of cursor.nextBatch ?? []) if (documentKey) onWake(documentKey._id);
     }
   });
 }

@@ -3,14 +3,14 @@
  * rejects that call, the settlements are sent one by one.
  */
 import { storeUnavailable } from '../../core/errors.ts';
-import { isUnknown, mayRunAgain } from '../../postgres/errors.ts';
+import { isResultUnknown, isRetryable } from '../../postgres/errors.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
-import { STRICT_MS } from '../decide.ts';
+import { STRICT_AGEING_MS } from '../decide.ts';
 import type { ClaimedJob, JobState } from '../job.ts';
 import type { Exchange, ExchangeAnswer, HeldJob, Renewed, Settled, Settlement } from '../job-store.ts';
 import { jobJsonOf } from './json.ts';
 import type { Levels } from './levels.ts';
-import { limitLine } from './limits.ts';
+import { toLimitRow } from './limits.ts';
 import { isLockTimeout, skippingLockedJobs } from './locked-jobs.ts';
 import { settledBeforeStatement } from './statements.ts';
 
@@ -26,15 +26,15 @@ export type ExchangePorts = Readonly<{
   monotonic: () => number;
 }>;
 
-export type Talk = (owner: string, call: number, what: Exchange) => Promise<ExchangeAnswer>;
+export type ExchangeCall = (owner: string, call: number, request: Exchange) => Promise<ExchangeAnswer>;
 
 /** The settlements that were applied, with their positions in the request. */
-type Met = readonly Readonly<{ n: number; state: JobState }>[];
+type AppliedSettlements = readonly Readonly<{ n: number; state: JobState }>[];
 
 /** How often a settlement is retried if it races with a cancellation. */
-const TRIES = 5;
+const MAX_SETTLE_RETRIES = 5;
 
-export function exchanging(ports: ExchangePorts): Talk {
+export function createExchange(ports: ExchangePorts): ExchangeCall {
   const { schema, query, levels, lockTimeoutMs, storable, monotonic } = ports;
   // An argument is evaluated before its function, and the setting ends with the statement.
   const firstArgument = `case when set_config('lock_timeout', '${lockTimeoutMs}', true) <> '' then $1::jsonb end`;
@@ -49,29 +49,31 @@ export function exchanging(ports: ExchangePorts): Talk {
     return { held, ending: { ...ending, error } };
   };
 
-  const once = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
-    const asked = claim === undefined ? undefined : levels.next(claim);
+  const sendExchange = async (owner: string, call: number, { renew, settle, claim }: Exchange) => {
+    const claimLevels = claim === undefined ? undefined : levels.next(claim);
     const limited = (claim?.roles ?? []).flatMap(({ role, limits }) =>
-      limits ? limitLine(role, limits) : [],
+      limits ? toLimitRow(role, limits) : [],
     );
-    const began = monotonic();
+    const startedMs = monotonic();
     const [row] = await query('an exchange', text, [
-      listOf(renew.map((one, n) => ({ n, id: one.id, token: one.token, lease_ms: one.leaseMs }))),
-      listOf(settle.map(lineOf)),
-      listOf(asked?.levels ?? []),
+      toJsonOrNull(
+        renew.map((entry, n) => ({ n, id: entry.id, token: entry.token, lease_ms: entry.leaseMs })),
+      ),
+      toJsonOrNull(settle.map(toSettlementRow)),
+      toJsonOrNull(claimLevels?.levels ?? []),
       claim?.limit ?? 0,
-      Math.min(claim?.ageingMs ?? 0, STRICT_MS),
+      Math.min(claim?.ageingMs ?? 0, STRICT_AGEING_MS),
       owner,
       call,
       claim?.suspect ?? false,
-      listOf(limited),
+      toJsonOrNull(limited),
     ]);
     const claimed = jobJsonOf<readonly ClaimedJob[]>(row, 'claimed');
     const isFull = claimed.length === claim?.limit;
-    if (asked !== undefined)
-      levels.found(claimed, { tookMs: monotonic() - began, isWhole: asked.isWhole, isFull });
+    if (claimLevels !== undefined)
+      levels.found(claimed, { tookMs: monotonic() - startedMs, isWhole: claimLevels.isWhole, isFull });
     return {
-      renewed: inOrder<Renewed, Readonly<{ n: number; cancelAsked: boolean }>>(
+      renewed: inRequestOrder<Renewed, Readonly<{ n: number; cancelAsked: boolean }>>(
         renew,
         jsonOf<readonly Readonly<{ n: number; cancelAsked: boolean }>[]>(row, 'renewed'),
         {
@@ -79,79 +81,87 @@ export function exchanging(ports: ExchangePorts): Talk {
           missing: { kind: 'lost' },
         },
       ),
-      settled: jsonOf<Met>(row, 'settled'),
+      settled: jsonOf<AppliedSettlements>(row, 'settled'),
       claimed,
     };
   };
 
   /** Looks up the settlements that matched no running row, because they may have been applied earlier. */
-  const settledOf = async (
+  const resolveSettlements = async (
     settle: readonly Settlement[],
-    found: Met,
-    tries: number,
+    found: AppliedSettlements,
+    retriesLeft: number,
   ): Promise<readonly Settled[]> => {
-    const answers: Settled[] = [];
-    for (const { n, state } of found) answers[n] = { kind: 'settled', state };
-    const open = [...settle.entries()].filter(([n]) => answers[n] === undefined);
-    if (open.length === 0) return answers;
-    const before = await settledBefore(
+    const results: Settled[] = [];
+    for (const { n, state } of found) results[n] = { kind: 'settled', state };
+    const unmatched = [...settle.entries()].filter(([n]) => results[n] === undefined);
+    if (unmatched.length === 0) return results;
+    const earlierResults = await findEarlierSettlements(
       schema,
       query,
-      open.map(([, { held }]) => held),
+      unmatched.map(([, { held }]) => held),
     );
-    for (const [index, [n, settlement]] of open.entries()) {
-      const answer = before[index] ?? { kind: 'stolen' };
+    for (const [index, [n, settlement]] of unmatched.entries()) {
+      const result = earlierResults[index] ?? { kind: 'stolen' };
       // The run still owns the job, so a cancellation changed the row in between.
-      const isMissed = answer.kind === 'already' && answer.state === 'running';
-      answers[n] = isMissed && tries > 0 ? await again(settlement, tries - 1) : answer;
+      const isMissed = result.kind === 'already' && result.state === 'running';
+      results[n] = isMissed && retriesLeft > 0 ? await sendSettlement(settlement, retriesLeft - 1) : result;
     }
-    return answers;
+    return results;
   };
-  const again = async (settlement: Settlement, tries: number): Promise<Settled> => {
-    const [row] = await query('a settlement', settleText, [JSON.stringify([lineOf(settlement, 0)])]);
-    const [answer] = await settledOf([settlement], jsonOf(row, 'settled'), tries);
-    return answer ?? { kind: 'stolen' };
+  const sendSettlement = async (settlement: Settlement, retriesLeft: number): Promise<Settled> => {
+    const [row] = await query('a settlement', settleText, [JSON.stringify([toSettlementRow(settlement, 0)])]);
+    const [result] = await resolveSettlements([settlement], jsonOf(row, 'settled'), retriesLeft);
+    return result ?? { kind: 'stolen' };
   };
 
-  const alone = async (settlement: Settlement): Promise<Settled> => {
+  const settleSeparately = async (settlement: Settlement): Promise<Settled> => {
     try {
-      return await again(settlement, TRIES);
+      return await sendSettlement(settlement, MAX_SETTLE_RETRIES);
     } catch (error) {
       // Contention does not make the settlement invalid, so the worker sends it again.
-      if (mayRunAgain(error)) throw error;
+      if (isRetryable(error)) throw error;
       return { kind: 'refused', error };
     }
   };
 
-  const exchange: Talk = async (owner, call, what) => {
-    let answer: Awaited<ReturnType<typeof once>>;
+  const exchange: ExchangeCall = async (owner, call, request) => {
+    let result: Awaited<ReturnType<typeof sendExchange>>;
     try {
-      answer = await once(owner, call, what);
+      result = await sendExchange(owner, call, request);
     } catch (error) {
       // One part failed and rolled back the rest. Send each part separately, so that only the bad one fails.
-      if (isUnknown(error) || isLockTimeout(error) || what.settle.length === 0) throw error;
+      if (isResultUnknown(error) || isLockTimeout(error) || request.settle.length === 0) throw error;
       const settled: Settled[] = [];
-      for (const settlement of what.settle) settled.push(await alone(settlement));
-      return { ...(await once(owner, call, { ...what, settle: [] })), settled };
+      for (const settlement of request.settle) settled.push(await settleSeparately(settlement));
+      return { ...(await sendExchange(owner, call, { ...request, settle: [] })), settled };
     }
     // The claim has committed. After any later error, the worker asks which jobs it claimed.
-    return { ...answer, settled: await settledOf(what.settle, answer.settled, TRIES).catch(afterCommit) };
+    return {
+      ...result,
+      settled: await resolveSettlements(request.settle, result.settled, MAX_SETTLE_RETRIES).catch(
+        rethrowAfterCommit,
+      ),
+    };
   };
-  const skipping = skippingLockedJobs(schema, query, exchange);
+  const exchangeSkippingLocked = skippingLockedJobs(schema, query, exchange);
 
-  return async (owner, call, what) =>
-    skipping(owner, call, { ...what, settle: await Promise.all(what.settle.map(withStorableError)) });
+  return async (owner, call, request) =>
+    exchangeSkippingLocked(owner, call, {
+      ...request,
+      settle: await Promise.all(request.settle.map(withStorableError)),
+    });
 }
 
 /** A lock timeout after the commit must not repeat the exchange, which would claim a second time. */
-function afterCommit(error: unknown): never {
+function rethrowAfterCommit(error: unknown): never {
   throw isLockTimeout(error)
     ? storeUnavailable("Storing a job's result timed out on a Postgres lock.", error)
     : error;
 }
 
 /** Finds out what happened to runs that matched no running row. Results are in the order of `held`. */
-export async function settledBefore(
+export async function findEarlierSettlements(
   schema: string,
   query: Statement,
   held: readonly HeldJob[],
@@ -159,30 +169,31 @@ export async function settledBefore(
   const rows = await query('a settlement', settledBeforeStatement(schema), [
     JSON.stringify(held.map(({ id, token }, n) => ({ n, id, token }))),
   ]);
-  const answers = rows.map(
+  const results = rows.map(
     (row) => JSON.parse(String(row['answer'])) as { n: number; state: JobState | null },
   );
-  return inOrder(held, answers, {
+  return inRequestOrder(held, results, {
     found: ({ state }) => (state === null ? { kind: 'stolen' } : { kind: 'already', state }),
     missing: { kind: 'stolen' },
   });
 }
 
 /** The SQL function skips a part whose argument is null. */
-const listOf = (lines: readonly object[]): string | null => (lines.length > 0 ? JSON.stringify(lines) : null);
+const toJsonOrNull = (entries: readonly object[]): string | null =>
+  entries.length > 0 ? JSON.stringify(entries) : null;
 
-function lineOf({ held, ending }: Settlement, n: number) {
+function toSettlementRow({ held, ending }: Settlement, n: number) {
   const failed = ending.kind === 'failed' ? { delay_ms: ending.delayMs, counts: ending.counts } : {};
   const error = 'error' in ending ? { error: ending.error } : {};
   return { n, id: held.id, token: held.token, ending: ending.kind, ...failed, ...error };
 }
 
-function inOrder<Answer, Found extends Readonly<{ n: number }>>(
-  asked: readonly unknown[],
+function inRequestOrder<Answer, Found extends Readonly<{ n: number }>>(
+  requests: readonly unknown[],
   found: readonly Found[],
-  how: Readonly<{ found: (one: Found) => Answer; missing: Answer }>,
+  mapping: Readonly<{ found: (entry: Found) => Answer; missing: Answer }>,
 ): readonly Answer[] {
-  const answers: Answer[] = asked.map(() => how.missing);
-  for (const one of found) answers[one.n] = how.found(one);
-  return answers;
+  const results: Answer[] = requests.map(() => mapping.missing);
+  for (const entry of found) results[entry.n] = mapping.found(entry);
+  return results;
 }

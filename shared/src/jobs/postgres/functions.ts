@@ -9,25 +9,25 @@
  * JSON, with 64-bit integers as strings and times as milliseconds, so client settings cannot change them.
  */
 import { quote } from '../../postgres/names.ts';
-import { choosingWithin, startsOf } from './limits.ts';
-import { claimedJobSql, endings } from './statements.ts';
+import { chooseWithinLimitsSql, recordStartsSql } from './limits.ts';
+import { claimedJobSql, endedJobsSql } from './statements.ts';
 
 /** The functions for version 4 or 5 of the tables. */
 export function exchangeFunctions(name: string, version: number): readonly string[] {
-  const s = quote(name);
+  const schema = quote(name);
   return [
-    renewFunction(s),
-    settleFunction(s, version),
-    claimFunction(s, version),
-    claimWithinFunction(s, version),
-    exchangeFunction(s),
+    renewFunction(schema),
+    settleFunction(schema, version),
+    claimFunction(schema, version),
+    claimWithinFunction(schema, version),
+    exchangeFunction(schema),
   ];
 }
 
 /** Each call reads only a few rows, and JIT compilation would take longer than the query. */
-const BY_INDEX = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
+const FORCE_INDEX_SCANS = `set jit = off set enable_seqscan = off set enable_bitmapscan = off`;
 /** Forces nested loops, so that one generic plan suits a table of any size. */
-const ONE_BY_ONE = `${BY_INDEX} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
+const FORCE_NESTED_LOOPS = `${FORCE_INDEX_SCANS} set enable_hashjoin = off set enable_mergejoin = off set plan_cache_mode = force_generic_plan`;
 
 const MILLISECONDS = `* interval '1 ms'`;
 
@@ -35,14 +35,14 @@ const MILLISECONDS = `* interval '1 ms'`;
  * Locks the rows of runs that still own their jobs, with one lookup each. A separate statement then updates them, so it
  * sees any cancellation that committed in between.
  */
-const heldOf = (s: string, asked: string, columns: string): string => `(select r.*, t.place
-    from jsonb_to_recordset(${asked}) as r(n integer, id bigint, token bigint, ${columns}) cross join lateral
-      (select t.ctid as place from ${s}.job t where t.id = r.id and t.token = r.token and t.state = 1 for update) t
+const lockHeldRowsSql = (schema: string, argument: string, columns: string): string => `(select r.*, t.place
+    from jsonb_to_recordset(${argument}) as r(n integer, id bigint, token bigint, ${columns}) cross join lateral
+      (select t.ctid as place from ${schema}.job t where t.id = r.id and t.token = r.token and t.state = 1 for update) t
     order by r.id) h`;
 
 /** `renewals` has the fields n, id, token and lease_ms. Returns n and cancelAsked for each renewed job. */
-const renewFunction = (s: string): string => `
-create or replace function ${s}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+const renewFunction = (schema: string): string => `
+create or replace function ${schema}.renew_jobs(renewals jsonb) returns text language plpgsql volatile ${FORCE_NESTED_LOOPS} as $$
 #variable_conflict use_column
 declare
   places tid[];
@@ -51,19 +51,19 @@ declare
   answer text;
 begin
   select array_agg(h.place), array_agg(h.n), array_agg(h.lease_ms) into places, ns, leases
-    from ${heldOf(s, 'renewals', 'lease_ms float8')};
-  with renewed as (update ${s}.job t set lease_until = clock_timestamp() + r.lease_ms ${MILLISECONDS}
+    from ${lockHeldRowsSql(schema, 'renewals', 'lease_ms float8')};
+  with renewed as (update ${schema}.job t set lease_until = clock_timestamp() + r.lease_ms ${MILLISECONDS}
     from unnest(places, ns, leases) as r(place, n, lease_ms) where t.ctid = r.place
     returning r.n, t.cancel_asked as "cancelAsked")
   select coalesce(json_agg(r), '[]') from renewed r into answer;
   return answer;
 end $$`;
 
-/** Whether the settlement `s` ends the job in row `t`. */
-const ENDS = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
+/** Whether the settlement `schema` ends the job in row `t`. */
+const ENDS_JOB_SQL = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
   or (s.ending = 'failed' and s.counts and t.attempts >= t.max_attempts))`;
 
-const OUTCOME = `case when s.ending in ('done', 'dead') then s.ending
+const OUTCOME_SQL = `case when s.ending in ('done', 'dead') then s.ending
   when s.ending = 'cancelled' or t.cancel_asked then 'cancelled' else 'dead' end`;
 
 const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' then t.uncounted_failures
@@ -73,8 +73,8 @@ const UNCOUNTED_FAILURES = `uncounted_failures = case when s.ending <> 'failed' 
  * `settlements` has the fields n, id, token, ending, delay_ms, counts and error. Returns n and state for each settled
  * job.
  */
-const settleFunction = (s: string, version: number): string => `
-create or replace function ${s}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+const settleFunction = (schema: string, version: number): string => `
+create or replace function ${schema}.settle_jobs(settlements jsonb) returns text language plpgsql volatile ${FORCE_NESTED_LOOPS} as $$
 #variable_conflict use_column
 declare
   places tid[];
@@ -87,21 +87,21 @@ declare
 begin
   select array_agg(h.place), array_agg(h.n), array_agg(h.ending), array_agg(h.delay_ms), array_agg(h.counts), array_agg(h.error)
     into places, ns, endings, delays, counted, errors
-    from ${heldOf(s, 'settlements', 'ending text, delay_ms float8, counts boolean, error jsonb')};
-  with ended as (delete from ${s}.job t
+    from ${lockHeldRowsSql(schema, 'settlements', 'ending text, delay_ms float8, counts boolean, error jsonb')};
+  with ended as (delete from ${schema}.job t
       using unnest(places, ns, endings, counted, errors) as s(place, n, ending, counts, error)
-    where t.ctid = s.place and ${ENDS}
-    returning s.n, ${OUTCOME} as outcome, s.error as why, t.*),
-  kept as (update ${s}.job t set
+    where t.ctid = s.place and ${ENDS_JOB_SQL}
+    returning s.n, ${OUTCOME_SQL} as outcome, s.error as why, t.*),
+  kept as (update ${schema}.job t set
       state = case when s.ending = 'failed' and s.delay_ms > 0 then 2 else 0 end,
       attempts = t.attempts - case when s.ending = 'failed' and s.counts then 0 else 1 end,
       ${version < 5 ? '' : UNCOUNTED_FAILURES}
       error = case when s.ending = 'failed' then s.error else t.error end,
       run_at = case when s.ending = 'failed' then clock_timestamp() + s.delay_ms ${MILLISECONDS} else t.run_at end
     from unnest(places, ns, endings, delays, counted, errors) as s(place, n, ending, delay_ms, counts, error)
-    where t.ctid = s.place and not ${ENDS}
+    where t.ctid = s.place and not ${ENDS_JOB_SQL}
     returning s.n, case t.state when 2 then 'waiting' else 'ready' end as state),
-  ${endings(s, 'ended').join(',\n')}
+  ${endedJobsSql(schema, 'ended').join(',\n')}
   select coalesce(json_agg(x), '[]')
     from (select n, outcome as state from ended union all select n, state from kept) x into answer;
   return answer;
@@ -114,9 +114,9 @@ end $$`;
  *
  * `levels` has the fields role, priority and lease_ms, and the bounds from levels.ts. Returns the jobs in claim order.
  */
-const claimFunction = (s: string, version: number): string => `
-create or replace function ${s}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
-  takes_suspect boolean) returns text language plpgsql volatile ${ONE_BY_ONE} as $$
+const claimFunction = (schema: string, version: number): string => `
+create or replace function ${schema}.claim_jobs(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+  takes_suspect boolean) returns text language plpgsql volatile ${FORCE_NESTED_LOOPS} as $$
 #variable_conflict use_column
 declare
   places tid[];
@@ -130,21 +130,21 @@ begin
       from jsonb_to_recordset(levels) as x(role text, priority smallint, since float8, resume float8, lease_ms float8)),
     head as materialized (
       select l.role, l.priority, l.lease_ms, l.since, h.run_at - l.priority * ageing_ms ${MILLISECONDS} as rank
-      from level l cross join lateral (select t.run_at from ${s}.job t
+      from level l cross join lateral (select t.run_at from ${schema}.job t
         where t.state = 0 and t.crashes = 0 and t.role = l.role and t.priority = l.priority and t.run_at >= l.since
         order by t.run_at, t.id limit 1) h
       order by rank),
     suspect as materialized (
       select x.place, r.lease_ms, x.run_at - x.priority * ageing_ms ${MILLISECONDS} as rank
       from (select role, min(lease_ms) as lease_ms from level where takes_suspect group by role) r cross join lateral
-        (select t.ctid as place, t.run_at, t.priority from ${s}.job t
+        (select t.ctid as place, t.run_at, t.priority from ${schema}.job t
           where t.state = 0 and t.crashes > 0 and t.role = r.role
           order by t.run_at - t.priority * ageing_ms ${MILLISECONDS}, t.id limit 1 for update skip locked) x
       order by rank limit 1),
     due as materialized (select x.* from suspect x
       where not exists (select from head) or x.rank <= (select min(h.rank) from head h)),
     taken as materialized (
-      select x.place, h.lease_ms from head h cross join lateral (select t.ctid as place from ${s}.job t
+      select x.place, h.lease_ms from head h cross join lateral (select t.ctid as place from ${schema}.job t
         where t.state = 0 and t.crashes = 0 and t.role = h.role and t.priority = h.priority and t.run_at >= h.since
         order by t.run_at, t.id limit most for update skip locked) x
       limit most)
@@ -156,53 +156,56 @@ begin
     resumes := false;
   end loop;
   -- Another statement, which sees the rows as they were when they were locked.
-  with claimed as (update ${s}.job t set ${CLAIM}, lease_until = clock_timestamp() + c.lease_ms ${MILLISECONDS}
+  with claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS}, lease_until = clock_timestamp() + c.lease_ms ${MILLISECONDS}
     from unnest(places, leases) with ordinality as c(place, lease_ms, ord) where t.ctid = c.place
     returning c.ord, ${claimedJobSql(version)} as job)
-  ${ANSWER}
+  ${SELECT_CLAIMED_SQL}
   return answer;
 end $$`;
 
 /** `limited` lists the roles that have limits. Hash joins stay enabled, because a role may have thousands of keys. */
-const claimWithinFunction = (s: string, version: number): string => `
-create or replace function ${s}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
-  takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${BY_INDEX} as $$
+const claimWithinFunction = (schema: string, version: number): string => `
+create or replace function ${schema}.claim_jobs_within(levels jsonb, most integer, ageing_ms float8, claimer text, its_call bigint,
+  takes_suspect boolean, limited jsonb) returns text language plpgsql volatile ${FORCE_INDEX_SCANS} as $$
 #variable_conflict use_column
 declare
   answer text;
 begin
-  with ${[...choosingWithin(s), claimingListed(s, version), ...startsOf(s)].join(',\n')}
-  ${ANSWER}
+  with ${[...chooseWithinLimitsSql(schema), claimChosenSql(schema, version), ...recordStartsSql(schema)].join(',\n')}
+  ${SELECT_CLAIMED_SQL}
   return answer;
 end $$`;
 
-const CLAIM = `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
+const CLAIM_ASSIGNMENTS = `state = 1, owner = claimer, call = its_call, attempts = t.attempts + 1, claimed_at = clock_timestamp(),
       token = greatest(t.token + 1, (date_part('epoch', clock_timestamp()) * 1e6)::bigint)`;
 
 /** Updates by an ID array, because a hash join could scan the whole table for a few rows. */
-const claimingListed = (s: string, version: number): string => `claimed as (update ${s}.job t set ${CLAIM},
+const claimChosenSql = (
+  schema: string,
+  version: number,
+): string => `claimed as (update ${schema}.job t set ${CLAIM_ASSIGNMENTS},
       lease_until = clock_timestamp() + (select c.lease_ms from chosen c where c.id = t.id) ${MILLISECONDS}
     where t.id = any (array(select c.id from chosen c))
     returning (select c.ord from chosen c where c.id = t.id) as ord, ${claimedJobSql(version)} as job, t.role, t.limit_key)`;
 
-const ANSWER = `select coalesce(json_agg(c.job order by c.ord), '[]') from claimed c into answer;`;
+const SELECT_CLAIMED_SQL = `select coalesce(json_agg(c.job order by c.ord), '[]') from claimed c into answer;`;
 
 /**
  * A null argument skips that part. The claim runs first, so it never takes a job that this call settles, and no rows
  * are locked while it waits for a limited role's lock.
  */
-const exchangeFunction = (s: string): string => `
-create or replace function ${s}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
+const exchangeFunction = (schema: string): string => `
+create or replace function ${schema}.exchange_jobs(renewals jsonb, settlements jsonb, levels jsonb, most integer, ageing_ms float8,
   claimer text, its_call bigint, takes_suspect boolean, limited jsonb,
   out renewed text, out settled text, out claimed text) language plpgsql volatile as $$
 begin
   if levels is null then
     claimed := '[]';
   elsif limited is null then
-    claimed := ${s}.claim_jobs(levels, most, ageing_ms, claimer, its_call, takes_suspect);
+    claimed := ${schema}.claim_jobs(levels, most, ageing_ms, claimer, its_call, takes_suspect);
   else
-    claimed := ${s}.claim_jobs_within(levels, most, ageing_ms, claimer, its_call, takes_suspect, limited);
+    claimed := ${schema}.claim_jobs_within(levels, most, ageing_ms, claimer, its_call, takes_suspect, limited);
   end if;
-  renewed := case when renewals is null then '[]' else ${s}.renew_jobs(renewals) end;
-  settled := case when settlements is null then '[]' else ${s}.settle_jobs(settlements) end;
+  renewed := case when renewals is null then '[]' else ${schema}.renew_jobs(renewals) end;
+  settled := case when settlements is null then '[]' else ${schema}.settle_jobs(settlements) end;
 end $$`;

@@ -31,42 +31,45 @@ export function startHeartbeat(
   { clock, leaseMs, elsewhere }: Readonly<{ clock: Clock; leaseMs: number; elsewhere: Statement }>,
 ): Heartbeat {
   const stopped = new AbortController();
-  let pending = 0;
+  let pendingStatements = 0;
   let pid: Promise<unknown> | undefined;
 
   const send: PostgresQueries['query'] = (text, values) => {
-    pending += 1;
-    return transaction.own.query(text, values).finally(() => (pending -= 1));
+    pendingStatements += 1;
+    return transaction.own.query(text, values).finally(() => (pendingStatements -= 1));
   };
   const isSilent = async (): Promise<boolean> => {
-    const known = await pid;
-    if (known === undefined) return false;
+    const backendPid = await pid;
+    if (backendPid === undefined) return false;
     // A failed statement reverts SET LOCAL, so the server does not end that transaction. It only stays idle.
     const text = `select 1 from pg_stat_activity where pid = $1
       and (state like 'idle%' and state_change < clock_timestamp() - $2::float8 * interval '1 ms') is not true`;
-    return (await elsewhere('a connection check', text, [known, leaseMs]).catch(ignore))?.length === 0;
+    return (await elsewhere('a connection check', text, [backendPid, leaseMs]).catch(ignore))?.length === 0;
   };
-  const beat = async (): Promise<void> => {
+  const runHeartbeat = async (): Promise<void> => {
     for (;;) {
       await sleep(clock, leaseMs / BEATS_PER_LEASE, stopped.signal);
       if (stopped.signal.aborted) return;
       // An empty statement takes no snapshot, and also works after a failed statement.
-      if (pending === 0) send('/* heartbeat */').catch(ignore);
+      if (pendingStatements === 0) send('/* heartbeat */').catch(ignore);
       else if (await isSilent()) return transaction.rollback();
     }
   };
-  void beat();
+  void runHeartbeat();
 
   return {
     own: {
-      query(given: unknown, values) {
+      query(statement: unknown, values) {
         // Query builders pass an object with a `text`.
-        if (pid === undefined && !PRECEDES_SNAPSHOT.test(String(propertyOf(given, 'text') ?? given))) {
+        if (
+          pid === undefined &&
+          !PRECEDES_SNAPSHOT.test(String(propertyOf(statement, 'text') ?? statement))
+        ) {
           // Behind a pooler, only the transaction itself knows its server process.
-          const asked = transaction.query('begin', 'select pg_backend_pid()::text as pid');
-          pid = asked.then(([row]) => row?.['pid'], ignore);
+          const pidQuery = transaction.query('begin', 'select pg_backend_pid()::text as pid');
+          pid = pidQuery.then(([row]) => row?.['pid'], ignore);
         }
-        return send(given as string, values);
+        return send(statement as string, values);
       },
     },
     stop: () => stopped.abort(),

@@ -18,22 +18,22 @@ import {
   durationFrom,
 } from '../../core/options.ts';
 import { connectionsOf, type PostgresPool } from '../../postgres/connection.ts';
-import { type ListeningClient, listening } from '../../postgres/listen.ts';
-import { MIGRATION_TIMEOUT_MS, migrateBy } from '../../postgres/migrations.ts';
+import { type ListeningClient, listenForNotifications } from '../../postgres/listen.ts';
+import { MIGRATION_TIMEOUT_MS, runMigrationPlan } from '../../postgres/migrations.ts';
 import { checkIdentifier, isIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { checkJobs, type ClaimedJob } from '../job.ts';
 import type { HeldJob, JobStore } from '../job-store.ts';
-import { exchanging, type Talk } from './exchange.ts';
+import { createExchange, type ExchangeCall } from './exchange.ts';
 import { startHeartbeat } from './heartbeat.ts';
 import { jobJsonOf } from './json.ts';
 import { claimLevels } from './levels.ts';
-import { operationsOf } from './operations.ts';
-import { jobsPlan } from './plan.ts';
-import { recurrencesOf } from './recurrences.ts';
-import { rescueOf } from './rescue.ts';
+import { createOperations } from './operations.ts';
+import { jobsMigrationPlan } from './plan.ts';
+import { createRecurrenceOperations } from './recurrences.ts';
+import { createRescue } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';
 import { OLDEST_TABLES_VERSION, TABLES_VERSION } from './tables.ts';
 import { handlerTransaction, type JobOutbox, jobWriter, writeJobs } from './transaction.ts';
@@ -86,8 +86,8 @@ export type MigrateOptions = Readonly<{
   clock?: Clock;
 }>;
 
-const SCHEMA = 'jobs';
-const LIMIT_MS = 5_000;
+const DEFAULT_SCHEMA = 'jobs';
+const DEFAULT_CALL_TIMEOUT_MS = 5_000;
 /** Renewals wait behind a blocked exchange, however long the call timeout is. */
 const MAX_LOCK_WAIT_MS = 1_500;
 /** For a caller of `begin` that does not give the limits of its run. */
@@ -103,8 +103,12 @@ const DEFAULT_RUN_LIMITS = { leaseMs: 30_000, runTimeoutMs: 86_400_000 };
 export async function migrate(pool: PostgresPool, options: MigrateOptions = {}): Promise<void> {
   checkPool(pool);
   checkOptions<MigrateOptions>(options, { schema: checkIdentifier, grants: isObject, clock: aClock });
-  const { schema = SCHEMA, grants = {}, clock = systemClock() } = options;
-  await migrateBy(connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS), clock, jobsPlan(schema, grants));
+  const { schema = DEFAULT_SCHEMA, grants = {}, clock = systemClock() } = options;
+  await runMigrationPlan(
+    connectionsOf(pool, clock, MIGRATION_TIMEOUT_MS),
+    clock,
+    jobsMigrationPlan(schema, grants),
+  );
 }
 
 /**
@@ -130,10 +134,11 @@ export function postgresJobs(
     clock: aClock,
     log: aLog,
   });
-  const { schema = SCHEMA, clock = systemClock(), log = consoleLog(), outbox, listen } = options;
-  const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
-  const afterStartMs = toMilliseconds(options.rescueAfterStart ?? '60s', 'rescueAfterStart');
-  const s = quote(schema);
+  const { schema = DEFAULT_SCHEMA, clock = systemClock(), log = consoleLog(), outbox, listen } = options;
+  const limitMs =
+    options.callTimeout === undefined ? DEFAULT_CALL_TIMEOUT_MS : toMilliseconds(options.callTimeout);
+  const startupGraceMs = toMilliseconds(options.rescueAfterStart ?? '60s', 'rescueAfterStart');
+  const quotedSchema = quote(schema);
   const tables = openSchema(pool, clock, limitMs, {
     schema,
     table: 'job_version',
@@ -142,21 +147,21 @@ export function postgresJobs(
   });
   const { query } = tables;
   const exchangePorts = {
-    schema: s,
+    schema: quotedSchema,
     levels: claimLevels(clock),
     // The limit applies to each wait, and a row that has other waiters takes two.
     lockTimeoutMs: Math.ceil(Math.min(limitMs / 3, MAX_LOCK_WAIT_MS)),
     storable: tables.storable,
     monotonic: () => clock.monotonic(),
   };
-  const onReserved = exchanging({ ...exchangePorts, query: tables.kept });
-  const onPool = exchanging({ ...exchangePorts, query });
+  const exchangeOnReserved = createExchange({ ...exchangePorts, query: tables.kept });
+  const exchangeOnPool = createExchange({ ...exchangePorts, query });
   const waitingOwners = new Set<string>();
   /** A worker overlaps its calls only if the first is overdue, so the reserved connection may be silent. */
-  const exchange: Talk = (owner, call, what) => {
-    if (waitingOwners.has(owner)) return onPool(owner, call, what);
+  const exchange: ExchangeCall = (owner, call, request) => {
+    if (waitingOwners.has(owner)) return exchangeOnPool(owner, call, request);
     waitingOwners.add(owner);
-    return onReserved(owner, call, what).finally(() => waitingOwners.delete(owner));
+    return exchangeOnReserved(owner, call, request).finally(() => waitingOwners.delete(owner));
   };
 
   const begin = async (held: HeldJob, { leaseMs, runTimeoutMs } = DEFAULT_RUN_LIMITS) => {
@@ -165,20 +170,20 @@ export function postgresJobs(
       idleTimeoutMs: leaseMs,
     });
     const heartbeat = startHeartbeat(transaction, { clock, leaseMs, elsewhere: tables.kept });
-    return handlerTransaction({ schema: s, transaction, heartbeat, query, outbox }, held);
+    return handlerTransaction({ schema: quotedSchema, transaction, heartbeat, query, outbox }, held);
   };
 
   return {
-    ...operationsOf(s, tables),
-    rescue: rescueOf(s, query, afterStartMs),
-    ...recurrencesOf(s, query),
+    ...createOperations(quotedSchema, tables),
+    rescue: createRescue(quotedSchema, query, startupGraceMs),
+    ...createRecurrenceOperations(quotedSchema, query),
     exchange,
     begin,
     reserve: tables.keepUntil,
-    write: jobWriter(s, log),
-    submit: async (jobs) => writeJobs(s, query, checkJobs(jobs)),
+    write: jobWriter(quotedSchema, log),
+    submit: async (jobs) => writeJobs(quotedSchema, query, checkJobs(jobs)),
     async adopt(owner, call) {
-      const text = `select ${claimedJobSql(await tables.version())}::text as job from ${s}.job t where t.state = 1 and t.owner = $1 and t.call = $2
+      const text = `select ${claimedJobSql(await tables.version())}::text as job from ${quotedSchema}.job t where t.state = 1 and t.owner = $1 and t.call = $2
         order by t.id`;
       const rows = await query('an adoption', text, [owner, call]);
       return rows.map((row) => jobJsonOf<ClaimedJob>(row, 'job'));
@@ -187,8 +192,13 @@ export function postgresJobs(
       await query('a wake-up', 'select pg_notify($1, $2)', [channelOf(schema), role]);
     },
     ...(listen !== undefined && {
-      listen: (woken: (role?: string) => void, signal: AbortSignal) =>
-        listening({ open: listen, clock, log, random: Math.random }, channelOf(schema), woken, signal),
+      listen: (onWake: (role?: string) => void, signal: AbortSignal) =>
+        listenForNotifications(
+          { open: listen, clock, log, random: Math.random },
+          channelOf(schema),
+          onWake,
+          signal,
+        ),
     }),
   };
 }

@@ -12,7 +12,7 @@ import { jsonOf, type PostgresRow } from '../../postgres/connection.ts';
 const LONG_NUMBER = /(?<!Ms" : |"token" : "|[\d.])[\d.]{16}/;
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|(?<!Ms" : |[\d.-])-?\d[\d.]*/g;
 /** No string in Postgres contains NUL, so this prefix is unambiguous. */
-const MARK = '\0';
+const RAW_NUMBER_PREFIX = '\0';
 
 /**
  * Like `jsonOf`, but a payload number that would be rounded becomes a `JSON.rawJSON` object: `JSON.stringify` writes
@@ -22,16 +22,16 @@ export function jobJsonOf<Value>(row: PostgresRow | undefined, column: string): 
   const text = row?.[column];
   if (typeof text !== 'string' || !LONG_NUMBER.test(text)) return jsonOf<Value>(row, column);
   const marked = text.replaceAll(STRING_OR_NUMBER, (token) =>
-    token.startsWith('"') || isExact(token) ? token : JSON.stringify(MARK + token),
+    token.startsWith('"') || isExact(token) ? token : JSON.stringify(RAW_NUMBER_PREFIX + token),
   );
   const parsed: unknown = JSON.parse(marked);
   // A reviver recurses, so one deeply nested payload would fail the whole claim or list.
   const pending = [parsed];
-  for (const holder of pending) {
-    if (typeof holder !== 'object' || holder === null) continue;
-    for (const [name, value] of Object.entries(holder)) {
-      if (typeof value === 'string' && value.startsWith(MARK))
-        Reflect.set(holder, name, rawJson(value.slice(1)));
+  for (const container of pending) {
+    if (typeof container !== 'object' || container === null) continue;
+    for (const [name, value] of Object.entries(container)) {
+      if (typeof value === 'string' && value.startsWith(RAW_NUMBER_PREFIX))
+        Reflect.set(container, name, rawJson(value.slice(1)));
       else pending.push(value);
     }
   }

@@ -26,47 +26,50 @@ export type Levels = Readonly<{
   /** Records a claim's jobs and duration. */
   found(
     jobs: readonly ClaimedJob[],
-    how: Readonly<{ tookMs: number; isWhole: boolean; isFull: boolean }>,
+    claimStats: Readonly<{ tookMs: number; isWhole: boolean; isFull: boolean }>,
   ): void;
 }>;
 
-const SLOW_MS = 25;
+const SLOW_CLAIM_MS = 25;
 const MARGIN_MS = 10_000;
-const WHOLE_EVERY_MS = 2_000;
+const FULL_SCAN_INTERVAL_MS = 2_000;
 
 export function claimLevels(clock: Clock): Levels {
-  const lastMs = new Map<string, number>();
+  const lastClaimedMsByLevel = new Map<string, number>();
   let isSlow = false;
-  let lastOfFull: ClaimedJob | undefined;
-  let wholeAtMs = -Infinity;
+  let lastJobOfFullClaim: ClaimedJob | undefined;
+  let nextFullScanMs = -Infinity;
 
   return {
     next({ roles }) {
-      const isWhole = (!isSlow && lastOfFull === undefined) || clock.monotonic() >= wholeAtMs;
-      if (isWhole) wholeAtMs = clock.monotonic() + WHOLE_EVERY_MS;
+      const isWhole = (!isSlow && lastJobOfFullClaim === undefined) || clock.monotonic() >= nextFullScanMs;
+      if (isWhole) nextFullScanMs = clock.monotonic() + FULL_SCAN_INTERVAL_MS;
       const since = (role: string, priority: number): number | undefined => {
-        const last = isWhole || !isSlow ? undefined : lastMs.get(`${role} ${priority}`);
+        const last = isWhole || !isSlow ? undefined : lastClaimedMsByLevel.get(`${role} ${priority}`);
         return last === undefined ? undefined : (last - MARGIN_MS) / 1_000;
       };
-      const resumed = isWhole ? undefined : lastOfFull;
+      const resumeFrom = isWhole ? undefined : lastJobOfFullClaim;
       const levels = roles.flatMap(({ role, leaseMs }) =>
         PRIORITIES.map((priority) => ({
           role,
           priority,
           since: since(role, priority),
           resume:
-            resumed?.role === role && resumed.priority === priority ? resumed.readyMs / 1_000 : undefined,
+            resumeFrom?.role === role && resumeFrom.priority === priority
+              ? resumeFrom.readyMs / 1_000
+              : undefined,
           lease_ms: leaseMs,
         })),
       );
       return { levels, isWhole };
     },
     found(jobs, { tookMs, isWhole, isFull }) {
-      lastOfFull = isFull ? jobs.at(-1) : undefined;
-      if (tookMs > SLOW_MS) isSlow = true;
+      lastJobOfFullClaim = isFull ? jobs.at(-1) : undefined;
+      if (tookMs > SLOW_CLAIM_MS) isSlow = true;
       // A fast bounded claim does not show that an unbounded claim would be fast.
       else if (isWhole) isSlow = false;
-      for (const { role, priority, readyMs } of jobs) lastMs.set(`${role} ${priority}`, readyMs);
+      for (const { role, priority, readyMs } of jobs)
+        lastClaimedMsByLevel.set(`${role} ${priority}`, readyMs);
     },
   };
 }

@@ -6,7 +6,7 @@ import { propertyOf } from '../../core/shown-value.ts';
 import type { Statement } from '../../postgres/connection.ts';
 import type { JobStore } from '../job-store.ts';
 
-type Exchanging = JobStore<unknown>['exchange'];
+type ExchangeCall = JobStore<unknown>['exchange'];
 
 /** Expects a translated error, whose cause is the Postgres error. */
 export const isLockTimeout = (error: unknown): boolean =>
@@ -16,27 +16,27 @@ export const isLockTimeout = (error: unknown): boolean =>
  * After a lock timeout, repeats the exchange without the locked jobs. Their settlements are `refused` with the timeout.
  * Their renewals are `lost`, but only in the last third of the lease: until then the worker retries the whole exchange.
  */
-export function skippingLockedJobs(s: string, query: Statement, exchange: Exchanging): Exchanging {
+export function skippingLockedJobs(schema: string, query: Statement, exchange: ExchangeCall): ExchangeCall {
   const text = `select t.id::text as id, (date_part('epoch', t.lease_until - clock_timestamp()) * 1000)::text as left_ms
-    from ${s}.job t where t.id = any ($1::bigint[]) and t.state = 1
-      and not exists (select from ${s}.job f where f.id = t.id for update skip locked)`;
+    from ${schema}.job t where t.id = any ($1::bigint[]) and t.state = 1
+      and not exists (select from ${schema}.job f where f.id = t.id for update skip locked)`;
 
-  return async (owner, call, what) => {
+  return async (owner, call, request) => {
     try {
-      return await exchange(owner, call, what);
+      return await exchange(owner, call, request);
     } catch (error) {
       if (!isLockTimeout(error)) throw error;
-      const ids = [...what.renew, ...what.settle.map(({ held }) => held)].map(({ id }) => id);
+      const ids = [...request.renew, ...request.settle.map(({ held }) => held)].map(({ id }) => id);
       const rows = await query('a lock check', text, [ids]);
-      const leftMs = new Map(rows.map((row) => [row['id'], Number(row['left_ms'])]));
-      const canWait = what.renew.some(({ id, leaseMs }) => (leftMs.get(id) ?? 0) > leaseMs / 3);
-      if (leftMs.size === 0 || canWait) throw error;
-      const renew = what.renew.filter(({ id }) => !leftMs.has(id));
-      const settle = what.settle.filter(({ held }) => !leftMs.has(held.id));
-      const { renewed, settled, claimed } = await exchange(owner, call, { ...what, renew, settle });
+      const leaseLeftMsById = new Map(rows.map((row) => [row['id'], Number(row['left_ms'])]));
+      const canWait = request.renew.some(({ id, leaseMs }) => (leaseLeftMsById.get(id) ?? 0) > leaseMs / 3);
+      if (leaseLeftMsById.size === 0 || canWait) throw error;
+      const renew = request.renew.filter(({ id }) => !leaseLeftMsById.has(id));
+      const settle = request.settle.filter(({ held }) => !leaseLeftMsById.has(held.id));
+      const { renewed, settled, claimed } = await exchange(owner, call, { ...request, renew, settle });
       return {
-        renewed: what.renew.map((one) => renewed[renew.indexOf(one)] ?? { kind: 'lost' }),
-        settled: what.settle.map((one) => settled[settle.indexOf(one)] ?? { kind: 'refused', error }),
+        renewed: request.renew.map((entry) => renewed[renew.indexOf(entry)] ?? { kind: 'lost' }),
+        settled: request.settle.map((entry) => settled[settle.indexOf(entry)] ?? { kind: 'refused', error }),
         claimed,
       };
     }

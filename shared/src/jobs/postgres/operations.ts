@@ -1,8 +1,8 @@
 /** Operator actions and queries for jobs in Postgres: cancellation, dead jobs, counts, health and cleanup. */
 import { jsonOf } from '../../postgres/connection.ts';
 import type { Schema } from '../../postgres/schema.ts';
-import { FAILING_AFTER, type Snapshot, type Vitals } from '../health.ts';
-import { type DeadJob, type JobStore, MOST_COUNTED } from '../job-store.ts';
+import { FAILING_THRESHOLD, type Snapshot, type Vitals } from '../health.ts';
+import { type DeadJob, type JobStore, MAX_JOB_COUNT } from '../job-store.ts';
 import { jobJsonOf } from './json.ts';
 
 type Operations = Pick<
@@ -11,33 +11,37 @@ type Operations = Pick<
 >;
 
 /** The rows per delete, small enough that other statements do not wait long. */
-const BATCH = 1_000;
-const BATCHES = 20;
+const BATCH_SIZE = 1_000;
+const MAX_BATCHES = 20;
 /** The pick-up time is computed from at most this many recent jobs. */
-const JUDGED_RUNS = 10_000;
+const MAX_SAMPLED_RUNS = 10_000;
 
-export function operationsOf(s: string, { query, version }: Schema): Operations {
-  const one = async (what: string, text: string, values: readonly unknown[] = []): Promise<unknown> => {
-    const [row] = await query(what, text, values);
+export function createOperations(schema: string, { query, version }: Schema): Operations {
+  const queryValue = async (
+    operation: string,
+    text: string,
+    values: readonly unknown[] = [],
+  ): Promise<unknown> => {
+    const [row] = await query(operation, text, values);
     return row === undefined ? undefined : jsonOf<unknown>(row, 'answer');
   };
   /** Deletes in batches until one is not full. */
-  const deleted = async (table: string, column: string, where: string): Promise<number> => {
+  const deleteInBatches = async (table: string, column: string, where: string): Promise<number> => {
     let sum = 0;
-    for (let batch = 0; batch < BATCHES; batch += 1) {
-      const text = `with x as (delete from ${s}.${table} where ctid = any (array(select ctid from ${s}.${table}
-        where ${where} order by ${column} limit ${BATCH} for update skip locked)) returning 1)
+    for (let batch = 0; batch < MAX_BATCHES; batch += 1) {
+      const text = `with x as (delete from ${schema}.${table} where ctid = any (array(select ctid from ${schema}.${table}
+        where ${where} order by ${column} limit ${BATCH_SIZE} for update skip locked)) returning 1)
         select count(*)::text as answer from x`;
-      const count = Number(await one('tidy', text));
+      const count = Number(await queryValue('tidy', text));
       sum += count;
-      if (count < BATCH) break;
+      if (count < BATCH_SIZE) break;
     }
     return sum;
   };
 
   return {
     async cancel(id) {
-      const [row = {}] = await query('a cancellation', `select ${s}.cancel_job($1) as answer`, [id]);
+      const [row = {}] = await query('a cancellation', `select ${schema}.cancel_job($1) as answer`, [id]);
       return row['answer'] as 'cancelled' | 'requested' | 'tooLate';
     },
     async dead({ role, limit, after }) {
@@ -49,81 +53,81 @@ export function operationsOf(s: string, { query, version }: Schema): Operations 
           'readyMs', extract(epoch from (d.job->>'run_at')::timestamptz) * 1000,
           'reason', json_build_object('code', d.code, 'text', d.text),
           'diedMs', extract(epoch from d.died_at) * 1000) as job
-        from ${s}.job_dead d where ($1::text is null or d.role = $1) and ($2::bigint is null or d.id < $2)
+        from ${schema}.job_dead d where ($1::text is null or d.role = $1) and ($2::bigint is null or d.id < $2)
         order by d.id desc limit $3) x`;
       const [row] = await query('dead jobs', text, [role ?? null, after ?? null, limit + 1]);
-      const found = jobJsonOf<readonly DeadJob[]>(row, 'answer');
-      const items = found.slice(0, limit);
+      const deadJobs = jobJsonOf<readonly DeadJob[]>(row, 'answer');
+      const items = deadJobs.slice(0, limit);
       const last = items.at(-1);
-      return { items, ...(found.length > limit && last !== undefined && { next: last.id }) };
+      return { items, ...(deadJobs.length > limit && last !== undefined && { next: last.id }) };
     },
     async relaunch(ids) {
-      const text = `with x as (delete from ${s}.job_dead where id = any ($1::bigint[]) returning job),
-        put as (insert into ${s}.job (id, v, role, kind, payload, key, state, priority, run_at, max_attempts, token,
+      const text = `with x as (delete from ${schema}.job_dead where id = any ($1::bigint[]) returning job),
+        put as (insert into ${schema}.job (id, v, role, kind, payload, key, state, priority, run_at, max_attempts, token,
             created_at, limit_key, traceparent)
           overriding system value
           select j.id, j.v, j.role, j.kind, j.payload, j.key, 0, j.priority, clock_timestamp(), j.max_attempts, j.token,
             j.created_at, j.limit_key, j.traceparent
-          from x, jsonb_populate_record(null::${s}.job, x.job) j returning 1)
+          from x, jsonb_populate_record(null::${schema}.job, x.job) j returning 1)
         select count(*)::text as answer from put`;
-      return Number(await one('a relaunch', text, [ids]));
+      return Number(await queryValue('a relaunch', text, [ids]));
     },
     async discard(ids) {
-      const text = `with x as (delete from ${s}.job_dead where id = any ($1::bigint[]) returning id, job),
-        freed as (update ${s}.job_key k set expires_at = clock_timestamp() + interval '7 days'
+      const text = `with x as (delete from ${schema}.job_dead where id = any ($1::bigint[]) returning id, job),
+        freed as (update ${schema}.job_key k set expires_at = clock_timestamp() + interval '7 days'
           from x where k.key = (x.job->>'key')::bytea and k.job_id = x.id)
         select count(*)::text as answer from x`;
-      return Number(await one('a discard', text, [ids]));
+      return Number(await queryValue('a discard', text, [ids]));
     },
     async look(role) {
-      const counted = (from: string, where: string): string =>
-        `(select count(*) from (select from ${s}.${from} where (${where}) and ($1::text is null or role = $1)
-          limit ${MOST_COUNTED}) x)`;
-      const text = `select json_build_object('ready', ${counted('job', 'state = 0')},
-        'waiting', ${counted('job', 'state = 2')}, 'running', ${counted('job', 'state = 1')},
-        'suspects', ${counted('job', 'state = 0 and crashes > 0')}, 'dead', ${counted('job_dead', 'true')})::text
+      const countSql = (from: string, where: string): string =>
+        `(select count(*) from (select from ${schema}.${from} where (${where}) and ($1::text is null or role = $1)
+          limit ${MAX_JOB_COUNT}) x)`;
+      const text = `select json_build_object('ready', ${countSql('job', 'state = 0')},
+        'waiting', ${countSql('job', 'state = 2')}, 'running', ${countSql('job', 'state = 1')},
+        'suspects', ${countSql('job', 'state = 0 and crashes > 0')}, 'dead', ${countSql('job_dead', 'true')})::text
         as answer`;
-      return (await one('a look', text, [role ?? null])) as Awaited<ReturnType<Operations['look']>>;
+      return (await queryValue('a look', text, [role ?? null])) as Awaited<ReturnType<Operations['look']>>;
     },
     async vitals(windowMs) {
       const window = `statement_timestamp() - $1::float8 * interval '1 ms'`;
-      const failingSql = `(select count(*) from (select from ${s}.job
-        where uncounted_failures >= ${FAILING_AFTER} limit ${MOST_COUNTED}) x)`;
-      const text = `with backlog as (select run_at from ${s}.job where state = 0
-          or (state = 2 and run_at <= statement_timestamp()) limit ${MOST_COUNTED})
+      const failingSql = `(select count(*) from (select from ${schema}.job
+        where uncounted_failures >= ${FAILING_THRESHOLD} limit ${MAX_JOB_COUNT}) x)`;
+      const text = `with backlog as (select run_at from ${schema}.job where state = 0
+          or (state = 2 and run_at <= statement_timestamp()) limit ${MAX_JOB_COUNT})
         select json_build_object('backlog', (select count(*) from backlog),
         'longestWaitMs', (select greatest(0, extract(epoch from statement_timestamp()) - extract(epoch from min(run_at)))
           * 1000 from backlog),
-        'meanBacklog', (select avg(backlog) from ${s}.job_sample where at > ${window}),
-        'coveredMs', (select count(*) * 60000 from ${s}.job_sample where at > ${window}),
+        'meanBacklog', (select avg(backlog) from ${schema}.job_sample where at > ${window}),
+        'coveredMs', (select count(*) * 60000 from ${schema}.job_sample where at > ${window}),
         'pickUpP95Ms', (select percentile_disc(0.95) within group (order by picked_up_ms) from (
-          select picked_up_ms from ${s}.job_log where finished_at > ${window} and picked_up_ms is not null
-          order by finished_at desc limit ${JUDGED_RUNS}) x),
-        'dead', (select count(*) from (select from ${s}.job_dead limit ${MOST_COUNTED}) x),
+          select picked_up_ms from ${schema}.job_log where finished_at > ${window} and picked_up_ms is not null
+          order by finished_at desc limit ${MAX_SAMPLED_RUNS}) x),
+        'dead', (select count(*) from (select from ${schema}.job_dead limit ${MAX_JOB_COUNT}) x),
         'failing', ${(await version()) < 5 ? 0 : failingSql},
         'seesAll', pg_has_role(current_user, 'pg_read_all_stats', 'member'))::text as answer`;
-      const { seesAll, failing, meanBacklog, pickUpP95Ms, ...rest } = (await one('health', text, [
+      const { seesAll, failing, meanBacklog, pickUpP95Ms, ...rest } = (await queryValue('health', text, [
         windowMs,
-      ])) as Found;
+      ])) as VitalsRow;
       return {
         ...rest,
         ...(failing > 0 && { failing }),
         meanBacklog: meanBacklog ?? undefined,
         pickUpP95Ms: pickUpP95Ms ?? undefined,
-        snapshot: await oldestSnapshot(s, one),
+        snapshot: await oldestSnapshot(schema, queryValue),
         unseen: seesAll ? [] : ['transactions of other accounts (grant pg_read_all_stats)'],
       };
     },
     async tidy() {
-      await query('a sample', `select ${s}.sample_jobs()`);
-      const keys = await deleted('job_key', 'expires_at', 'expires_at < statement_timestamp()');
-      const days = `finished_at < statement_timestamp() - interval '14 days'`;
-      return { keys, logged: await deleted('job_log', 'finished_at', days) };
+      await query('a sample', `select ${schema}.sample_jobs()`);
+      const keys = await deleteInBatches('job_key', 'expires_at', 'expires_at < statement_timestamp()');
+      const expiredLogCondition = `finished_at < statement_timestamp() - interval '14 days'`;
+      return { keys, logged: await deleteInBatches('job_log', 'finished_at', expiredLogCondition) };
     },
   };
 }
 
-type Found = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'> &
+type VitalsRow = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'> &
   Readonly<{ meanBacklog: number | null; pickUpP95Ms: number | null; seesAll: boolean; failing: number }>;
 
 /**
@@ -132,8 +136,8 @@ type Found = Omit<Vitals, 'meanBacklog' | 'pickUpP95Ms' | 'snapshot' | 'unseen'>
  * ID is part of every snapshot on the server.
  */
 async function oldestSnapshot(
-  s: string,
-  one: (what: string, text: string) => Promise<unknown>,
+  schema: string,
+  queryValue: (operation: string, text: string) => Promise<unknown>,
 ): Promise<Snapshot | undefined> {
   const text = `select json_build_object('holder', x.holder,
       'ageMs', extract(epoch from statement_timestamp() - x.since) * 1000)::text as answer
@@ -143,10 +147,10 @@ async function oldestSnapshot(
         where ((a.backend_xmin is not null and a.datname = current_database()) or a.backend_xid is not null)
           and a.pid <> pg_backend_pid()
       union all select 'prepared transaction ' || p.gid, p.prepared from pg_prepared_xacts p
-      union all select 'replication slot ' || r.slot_name, (select max(m.at) from ${s}.job_sample m
+      union all select 'replication slot ' || r.slot_name, (select max(m.at) from ${schema}.job_sample m
           where m.xid <= pg_snapshot_xmax(pg_current_snapshot())::text::bigint
             - greatest(coalesce(age(r.xmin), 0), coalesce(age(r.catalog_xmin), 0)))
         from pg_replication_slots r where r.xmin is not null or r.catalog_xmin is not null
     ) x where x.since is not null order by x.since limit 1`;
-  return (await one('health', text)) as Snapshot | undefined;
+  return (await queryValue('health', text)) as Snapshot | undefined;
 }

@@ -15,10 +15,10 @@ import type { JobOutbox } from './transaction.ts';
  */
 export function jobOutbox(store: PostgresOutbox): JobOutbox {
   port(['readSlot', 'writeSlot', 'written'], 'the result of postgresOutbox(pool, options)')('store', store);
-  const box = outbox(store);
+  const writer = outbox(store);
   return {
     async add(tx, { id, token }: HeldJob, messages) {
-      const slot = await box.reserve(tx, { id: `job ${id} ${token}` });
+      const slot = await writer.reserve(tx, { id: `job ${id} ${token}` });
       slot.add(...messages);
       await store.written(tx);
     },

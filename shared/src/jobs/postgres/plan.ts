@@ -1,15 +1,15 @@
 /** The migrations of the jobs schema. */
-import { refused } from '../../core/errors.ts';
+import { optionError } from '../../core/errors.ts';
 import type { MigrationPlan } from '../../postgres/migrations.ts';
 import { checkIdentifier } from '../../postgres/names.ts';
 import { checkName } from '../job.ts';
 import { exchangeFunctions } from './functions.ts';
 import { limitTables } from './limits.ts';
 import { recurrenceTables } from './recurrences.ts';
-import { grantsOf, TABLES_VERSION, tablesOf, version5 } from './tables.ts';
+import { jobGrantStatements, TABLES_VERSION, initialTableStatements, version5Statements } from './tables.ts';
 
 /** Throws ConfigError for an invalid account or role. */
-export function jobsPlan(
+export function jobsMigrationPlan(
   schema: string,
   grants: Readonly<Record<string, '*' | readonly string[]>>,
 ): MigrationPlan {
@@ -17,20 +17,23 @@ export function jobsPlan(
     checkIdentifier('grants', account);
     if (roles === '*') continue;
     if (!Array.isArray(roles) || roles.length === 0)
-      throw refused(`grants.${account}`, roles, '"*" or a non-empty array of roles');
+      throw optionError(`grants.${account}`, roles, '"*" or a non-empty array of roles');
     for (const role of roles) checkRole(`grants.${account}`, role);
   }
   return {
     schema,
     table: 'job_version',
     migrations: [
-      { version: 1, statements: tablesOf(schema) },
+      { version: 1, statements: initialTableStatements(schema) },
       { version: 2, statements: recurrenceTables(schema) },
       { version: 3, statements: limitTables(schema) },
       { version: 4, statements: exchangeFunctions(schema, 4) },
-      { version: TABLES_VERSION, statements: [...version5(schema), ...exchangeFunctions(schema, 5)] },
+      {
+        version: TABLES_VERSION,
+        statements: [...version5Statements(schema), ...exchangeFunctions(schema, 5)],
+      },
     ],
-    always: grantsOf(schema, grants),
+    always: jobGrantStatements(schema, grants),
   };
 }
 
@@ -38,6 +41,6 @@ function checkRole(path: string, role: unknown): void {
   try {
     checkName(path, role);
   } catch {
-    throw refused(path, role, 'role names of 1 to 100 letters, digits, underscores, hyphens or dots');
+    throw optionError(path, role, 'role names of 1 to 100 letters, digits, underscores, hyphens or dots');
   }
 }

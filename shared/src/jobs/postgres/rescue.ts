@@ -7,13 +7,13 @@
  * new timeline, unless a backlog sample proves that the promotion is older. None of this needs a privilege.
  */
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
-import { mayRunAgain } from '../../postgres/errors.ts';
+import { isRetryable } from '../../postgres/errors.ts';
 import { CRASHED } from '../decide.ts';
-import { MOST_CRASHES } from '../job.ts';
+import { MAX_CRASHES } from '../job.ts';
 import type { JobStore } from '../job-store.ts';
 import { promoteStatement, rescueStatement } from './statements.ts';
 
-type Primary = Readonly<{
+type PrimaryStatus = Readonly<{
   timeline: string;
   nowMs: number;
   /** The server was promoted, and no sample that it took itself is older than the grace period. */
@@ -25,31 +25,31 @@ type Primary = Readonly<{
  * `$1`: the grace period in milliseconds. A WAL file's name begins with its timeline. A sample's time is truncated to
  * the minute, and a sample that is later than the last replayed commit was taken on this server.
  */
-const primaryStatement = (s: string): string => `
+const primaryStatement = (schema: string): string => `
   select json_build_object('timeline', w.timeline, 'nowMs', date_part('epoch', statement_timestamp()) * 1000,
     'mayBeNew', w.timeline <> '00000001' and pg_last_wal_replay_lsn() is not null and not exists (
-      select from ${s}.job_sample m where m.at > greatest(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())
+      select from ${schema}.job_sample m where m.at > greatest(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())
         and m.at < statement_timestamp() - interval '1 minute' - $1::float8 * interval '1 ms'),
     'hasExpiredLeases', exists (
-      select from ${s}.job t where t.state = 1 and t.lease_until < statement_timestamp()))::text as answer
+      select from ${schema}.job t where t.state = 1 and t.lease_until < statement_timestamp()))::text as answer
   from (select left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline) w`;
 
 /** A rejected timeline check is retried about every ten minutes, so that it does not flood the server's log. */
 const PASSES_AFTER_REJECTION = 600;
 
-export function rescueOf(s: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
-  let firstSeen: Primary | undefined;
+export function createRescue(schema: string, query: Statement, graceMs: number): JobStore<unknown>['rescue'] {
+  let firstSeen: PrimaryStatus | undefined;
   let passesToSkip = 0;
 
-  const shouldJudgeLeases = async (): Promise<boolean> => {
+  const shouldRescueLeases = async (): Promise<boolean> => {
     passesToSkip -= 1;
     if (passesToSkip >= 0) return true;
-    let primary: Primary;
+    let primary: PrimaryStatus;
     try {
-      const [row] = await query('a timeline check', primaryStatement(s), [graceMs]);
-      primary = jsonOf<Primary>(row, 'answer');
+      const [row] = await query('a timeline check', primaryStatement(schema), [graceMs]);
+      primary = jsonOf<PrimaryStatus>(row, 'answer');
     } catch (error) {
-      if (mayRunAgain(error)) throw error;
+      if (isRetryable(error)) throw error;
       // This service withholds the WAL functions. The rescue statement still checks the server's start time.
       passesToSkip = PASSES_AFTER_REJECTION;
       return true;
@@ -60,19 +60,24 @@ export function rescueOf(s: string, query: Statement, graceMs: number): JobStore
   };
 
   return async (limit, { judgeLeases = true, onDead } = {}) => {
-    const promoted = await query('a promotion', promoteStatement(s), [limit]);
-    const ends =
-      judgeLeases && (await shouldJudgeLeases())
-        ? await query('a rescue', rescueStatement(s), [limit, MOST_CRASHES, graceMs, JSON.stringify(CRASHED)])
+    const promoted = await query('a promotion', promoteStatement(schema), [limit]);
+    const rescuedRows =
+      judgeLeases && (await shouldRescueLeases())
+        ? await query('a rescue', rescueStatement(schema), [
+            limit,
+            MAX_CRASHES,
+            graceMs,
+            JSON.stringify(CRASHED),
+          ])
         : [];
-    for (const row of ends) if (row['state'] === 'dead') onDead?.(jsonOf(row, 'job'));
-    const countOf = (state: string): number => ends.filter((row) => row['state'] === state).length;
+    for (const row of rescuedRows) if (row['state'] === 'dead') onDead?.(jsonOf(row, 'job'));
+    const countOf = (state: string): number => rescuedRows.filter((row) => row['state'] === state).length;
     return {
       promoted: promoted.length,
       rescued: countOf('ready'),
       dead: countOf('dead'),
       cancelled: countOf('cancelled'),
-      more: promoted.length === limit || ends.length === limit,
+      more: promoted.length === limit || rescuedRows.length === limit,
     };
   };
 }

@@ -20,54 +20,54 @@ export const claimedJobSql = (version: number): string =>
         else json_build_object(${JOB_FIELDS}, 'uncountedFailures', t.uncounted_failures) end)`;
 
 /** For each ended job: writes its log row, and either stores it as dead or starts its key's expiry. */
-export const endings = (s: string, ended: string): readonly string[] => [
-  `logged as (insert into ${s}.job_log
+export const endedJobsSql = (schema: string, endedTable: string): readonly string[] => [
+  `logged as (insert into ${schema}.job_log
     (id, role, kind, outcome, key, token, attempts, crashes, picked_up_ms, ran_ms, created_at, finished_at)
     select e.id, e.role, e.kind, e.outcome, e.key, e.token, e.attempts, e.crashes,
       (date_part('epoch', e.claimed_at - e.run_at) * 1000)::bigint,
       (date_part('epoch', clock_timestamp() - e.claimed_at) * 1000)::bigint, e.created_at, clock_timestamp()
-    from ${ended} e)`,
-  `died as (insert into ${s}.job_dead (id, role, code, text, died_at, job)
+    from ${endedTable} e)`,
+  `died as (insert into ${schema}.job_dead (id, role, code, text, died_at, job)
     select e.id, e.role, coalesce(e.why->>'code', ''), coalesce(e.why->>'text', ''), clock_timestamp(),
       to_jsonb(e) - array['n', 'why', 'outcome']
-    from ${ended} e where e.outcome = 'dead')`,
-  `freed as (update ${s}.job_key k set expires_at = clock_timestamp() + interval '7 days'
-    from ${ended} e where k.key = e.key and k.job_id = e.id and e.outcome <> 'dead')`,
+    from ${endedTable} e where e.outcome = 'dead')`,
+  `freed as (update ${schema}.job_key k set expires_at = clock_timestamp() + interval '7 days'
+    from ${endedTable} e where k.key = e.key and k.job_id = e.id and e.outcome <> 'dead')`,
 ];
 
 /** Finds out what happened to runs whose settlements matched no running row. `$1` is the runs as JSON. */
-export const settledBeforeStatement = (s: string): string => `
+export const settledBeforeStatement = (schema: string): string => `
   select json_build_object('n', x.n, 'state', coalesce(
-      (select g.outcome from ${s}.job_log g where g.id = x.id and g.token = x.token limit 1),
+      (select g.outcome from ${schema}.job_log g where g.id = x.id and g.token = x.token limit 1),
       case when t.state = 1 then 'running' when t.owner is null then null
         when t.state = 2 then 'waiting' when t.state = 0 then 'ready' end))::text as answer
   from jsonb_to_recordset($1::jsonb) as x(n integer, id bigint, token bigint)
-  left join ${s}.job t on t.id = x.id and t.token = x.token`;
+  left join ${schema}.job t on t.id = x.id and t.token = x.token`;
 
 /** Makes up to `$1` due jobs ready, skipping rows that other workers have locked. */
-export const promoteStatement = (s: string): string => `
-  with due as materialized (select id from ${s}.job where state = 2 and run_at <= statement_timestamp()
+export const promoteStatement = (schema: string): string => `
+  with due as materialized (select id from ${schema}.job where state = 2 and run_at <= statement_timestamp()
     order by run_at limit $1 for update skip locked)
-  update ${s}.job t set state = 0 from due where t.id = due.id returning 1 as promoted`;
+  update ${schema}.job t set state = 0 from due where t.id = due.id returning 1 as promoted`;
 
 /**
  * Rescues up to `$1` expired leases. `$2` is the crash limit, `$3` the minimum server uptime in milliseconds, and `$4`
  * the error to store.
  */
-export const rescueStatement = (s: string): string => `
+export const rescueStatement = (schema: string): string => `
   with expired as materialized (
     select t.*, t.cancel_asked or t.attempts >= t.max_attempts or t.crashes + 1 >= $2::integer as is_over
-    from ${s}.job t where t.state = 1 and t.lease_until < statement_timestamp()
+    from ${schema}.job t where t.state = 1 and t.lease_until < statement_timestamp()
       and pg_postmaster_start_time() < statement_timestamp() - $3::float8 ${MILLISECONDS}
     order by t.id limit $1 for update skip locked),
-  kept as (update ${s}.job t set state = 0, crashes = t.crashes + 1, owner = null, call = null, error = $4::jsonb
+  kept as (update ${schema}.job t set state = 0, crashes = t.crashes + 1, owner = null, call = null, error = $4::jsonb
     from expired x where t.id = x.id and not x.is_over returning 'ready' as state),
-  gone as (delete from ${s}.job t using expired x where t.id = x.id and x.is_over returning t.*),
+  gone as (delete from ${schema}.job t using expired x where t.id = x.id and x.is_over returning t.*),
   ended as (select case when g.cancel_asked then 'cancelled' else 'dead' end as outcome, $4::jsonb as why,
       g.state, g.id, g.v, g.role, g.kind, g.payload, g.key, g.priority, g.run_at, g.attempts, (g.crashes + 1)::smallint as crashes,
       g.max_attempts, g.limit_key, g.token, g.owner, g.call, g.claimed_at, g.lease_until, g.cancel_asked, g.error, g.created_at,
       g.traceparent
     from gone g),
-  ${endings(s, 'ended').join(',\n')}
+  ${endedJobsSql(schema, 'ended').join(',\n')}
   select state, null as job from kept union all
   select outcome, json_build_object('id', id::text, 'role', role, 'kind', kind, 'attempt', attempts)::text from ended`;

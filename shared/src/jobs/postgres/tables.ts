@@ -13,38 +13,38 @@ import { DEFAULT_ATTEMPTS, DEFAULT_PRIORITY, JOB_LIMITS } from '../job.ts';
 
 /** The version that `migrate` creates. */
 export const TABLES_VERSION = 5;
-/** The store also runs on tables of this version, without the changes of `version5`. */
+/** The store also runs on tables of this version, without the changes of `version5Statements`. */
 export const OLDEST_TABLES_VERSION = 4;
 
 /** Postgres prints `jsonb` with spaces, which makes it up to twice as long as compact JSON. */
-const MOST_SHOWN_BYTES = JOB_LIMITS.payloadBytes * 2;
+const MAX_PAYLOAD_TEXT_BYTES = JOB_LIMITS.payloadBytes * 2;
 /** https://www.w3.org/TR/trace-context/#traceparent-header */
 const TRACEPARENT_CHARACTERS = 55;
 
-export function tablesOf(name: string): readonly string[] {
-  const s = quote(name);
+export function initialTableStatements(name: string): readonly string[] {
+  const schema = quote(name);
   return [
     // Postgres checks a domain only when its column is written. It would check a table constraint on every claim and
     // renewal.
-    `create domain ${s}.job_name as text
+    `create domain ${schema}.job_name as text
       check (value ~ '^[A-Za-z0-9_.-]+$' and length(value) <= ${JOB_LIMITS.nameCharacters})`,
-    `create domain ${s}.job_payload as jsonb check (octet_length(value::text) <= ${MOST_SHOWN_BYTES})`,
-    `create domain ${s}.job_state as smallint check (value between 0 and 2)`,
-    `create domain ${s}.job_priority as smallint check (value between 0 and 9)`,
-    `create domain ${s}.job_attempts as smallint check (value between 1 and ${JOB_LIMITS.maxAttempts})`,
-    `create table ${s}.job (
+    `create domain ${schema}.job_payload as jsonb check (octet_length(value::text) <= ${MAX_PAYLOAD_TEXT_BYTES})`,
+    `create domain ${schema}.job_state as smallint check (value between 0 and 2)`,
+    `create domain ${schema}.job_priority as smallint check (value between 0 and 9)`,
+    `create domain ${schema}.job_attempts as smallint check (value between 1 and ${JOB_LIMITS.maxAttempts})`,
+    `create table ${schema}.job (
       id bigint generated always as identity primary key,
       v smallint not null default 1,
-      role ${s}.job_name not null,
-      kind ${s}.job_name not null,
-      payload ${s}.job_payload not null,
+      role ${schema}.job_name not null,
+      kind ${schema}.job_name not null,
+      payload ${schema}.job_payload not null,
       key bytea,
-      state ${s}.job_state not null,
-      priority ${s}.job_priority not null default 5,
+      state ${schema}.job_state not null,
+      priority ${schema}.job_priority not null default 5,
       run_at timestamptz not null,
       attempts smallint not null default 0,
       crashes smallint not null default 0,
-      max_attempts ${s}.job_attempts not null default 3,
+      max_attempts ${schema}.job_attempts not null default 3,
       token bigint not null default 0,
       owner text,
       call bigint,
@@ -56,20 +56,20 @@ export function tablesOf(name: string): readonly string[] {
       created_at timestamptz not null default clock_timestamp()
     ) with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
       autovacuum_vacuum_cost_delay = 0)`,
-    `create index job_ready on ${s}.job (role, priority, run_at, id) where state = 0 and crashes = 0`,
-    `create index job_suspect on ${s}.job (role, run_at, id) where state = 0 and crashes > 0`,
-    `create index job_waiting on ${s}.job (run_at) where state = 2`,
+    `create index job_ready on ${schema}.job (role, priority, run_at, id) where state = 0 and crashes = 0`,
+    `create index job_suspect on ${schema}.job (role, run_at, id) where state = 0 and crashes > 0`,
+    `create index job_waiting on ${schema}.job (run_at) where state = 2`,
     // lease_until is not indexed, so a renewal updates no index.
-    `create index job_running on ${s}.job (id) where state = 1`,
-    `create table ${s}.job_key (
+    `create index job_running on ${schema}.job (id) where state = 1`,
+    `create table ${schema}.job_key (
       key bytea primary key,
       role text not null,
       fingerprint bytea not null,
       job_id bigint not null,
       expires_at timestamptz
     )`,
-    `create index job_key_expiry on ${s}.job_key (expires_at) where expires_at is not null`,
-    `create table ${s}.job_dead (
+    `create index job_key_expiry on ${schema}.job_key (expires_at) where expires_at is not null`,
+    `create table ${schema}.job_dead (
       id bigint primary key,
       role text not null,
       code text not null,
@@ -77,8 +77,8 @@ export function tablesOf(name: string): readonly string[] {
       died_at timestamptz not null,
       job jsonb not null
     )`,
-    `create index job_dead_role on ${s}.job_dead (role, id)`,
-    `create table ${s}.job_log (
+    `create index job_dead_role on ${schema}.job_dead (role, id)`,
+    `create table ${schema}.job_log (
       id bigint not null,
       role text not null,
       kind text not null,
@@ -92,48 +92,48 @@ export function tablesOf(name: string): readonly string[] {
       created_at timestamptz not null,
       finished_at timestamptz not null
     )`,
-    `create index job_log_id on ${s}.job_log (id)`,
-    `create index job_log_finished on ${s}.job_log (finished_at)`,
-    `create table ${s}.job_sample (at timestamptz primary key, backlog integer not null, xid bigint not null)`,
-    `create table ${s}.job_grant (account text not null, role text not null, primary key (account, role))`,
-    ...['job', 'job_key', 'job_dead', 'job_log'].flatMap((table) => policyOf(s, table)),
-    `create type ${s}.new_job as (n integer, id bigint, role text, kind text, payload jsonb, key bytea,
+    `create index job_log_id on ${schema}.job_log (id)`,
+    `create index job_log_finished on ${schema}.job_log (finished_at)`,
+    `create table ${schema}.job_sample (at timestamptz primary key, backlog integer not null, xid bigint not null)`,
+    `create table ${schema}.job_grant (account text not null, role text not null, primary key (account, role))`,
+    ...['job', 'job_key', 'job_dead', 'job_log'].flatMap((table) => rowSecurityStatements(schema, table)),
+    `create type ${schema}.new_job as (n integer, id bigint, role text, kind text, payload jsonb, key bytea,
       fingerprint bytea, priority smallint, run_at timestamptz, max_attempts smallint, traceparent text)`,
-    stateFunction(s),
-    ...enqueueFunctions(s),
-    cancelFunction(s),
-    sampleFunction(s),
+    stateFunction(schema),
+    ...enqueueFunctions(schema),
+    cancelFunction(schema),
+    sampleFunction(schema),
   ];
 }
 
 /** Version 5. It rewrites no table, and reads only `job`, once, for the index. */
-export function version5(name: string): readonly string[] {
-  const s = quote(name);
+export function version5Statements(name: string): readonly string[] {
+  const schema = quote(name);
   return [
-    `alter table ${s}.job add column uncounted_failures integer not null default 0`,
-    `create index job_failing on ${s}.job (uncounted_failures) where uncounted_failures > 0`,
+    `alter table ${schema}.job add column uncounted_failures integer not null default 0`,
+    `create index job_failing on ${schema}.job (uncounted_failures) where uncounted_failures > 0`,
     // Postgres rejects DELETE on a published table that has neither a primary key nor a replica identity.
-    ...['job_start', 'job_log'].map((table) => `alter table ${s}.${table} replica identity full`),
-    ...enqueueFunctions(s),
+    ...['job_start', 'job_log'].map((table) => `alter table ${schema}.${table} replica identity full`),
+    ...enqueueFunctions(schema),
   ];
 }
 
 /** Restricts an account to the rows of its roles. `*` grants every role. */
-export const policyOf = (s: string, table: string): readonly string[] => {
-  const own = `(role in (select g.role from ${s}.job_grant g where g.account = current_user)
-    or exists (select from ${s}.job_grant g where g.account = current_user and g.role = '*'))`;
+export const rowSecurityStatements = (schema: string, table: string): readonly string[] => {
+  const hasRoleSql = `(role in (select g.role from ${schema}.job_grant g where g.account = current_user)
+    or exists (select from ${schema}.job_grant g where g.account = current_user and g.role = '*'))`;
   return [
-    `alter table ${s}.${table} enable row level security`,
-    `create policy own_roles on ${s}.${table} using ${own} with check ${own}`,
+    `alter table ${schema}.${table} enable row level security`,
+    `create policy own_roles on ${schema}.${table} using ${hasRoleSql} with check ${hasRoleSql}`,
   ];
 };
 
-const stateFunction = (s: string): string => `
-create function ${s}.state_of_job(job_id bigint) returns text language sql stable as $$
+const stateFunction = (schema: string): string => `
+create function ${schema}.state_of_job(job_id bigint) returns text language sql stable as $$
   select coalesce(
-    (select case j.state when 0 then 'ready' when 1 then 'running' else 'waiting' end from ${s}.job j where j.id = $1),
-    (select 'dead' from ${s}.job_dead d where d.id = $1),
-    (select g.outcome from ${s}.job_log g where g.id = $1 order by g.finished_at desc limit 1),
+    (select case j.state when 0 then 'ready' when 1 then 'running' else 'waiting' end from ${schema}.job j where j.id = $1),
+    (select 'dead' from ${schema}.job_dead d where d.id = $1),
+    (select g.outcome from ${schema}.job_log g where g.id = $1 order by g.finished_at desc limit 1),
     'done')
 $$`;
 
@@ -166,22 +166,22 @@ const CHECK_JOBS = `
  * It needs two statements, because the loser of a race for a key cannot see the winner's row in the statement that
  * waited for it. Keys are written in sorted order, so that two batches cannot deadlock.
  */
-const enqueueFunction = (s: string): string => `
-create or replace function ${s}.enqueue_jobs(jobs jsonb)
+const enqueueFunction = (schema: string): string => `
+create or replace function ${schema}.enqueue_jobs(jobs jsonb)
 returns table (n integer, answer text, id bigint, state text) language plpgsql volatile as $$
 #variable_conflict use_column
 declare
-  items ${s}.new_job[];
+  items ${schema}.new_job[];
   fresh bigint[];
   answered integer[];
   problem text;
 begin${CHECK_JOBS}
-  select array_agg(row(j.n, nextval('${s}.job_id_seq'), j.role, j.kind, j.payload,
+  select array_agg(row(j.n, nextval('${schema}.job_id_seq'), j.role, j.kind, j.payload,
       case when j.key is not null then sha256(convert_to(j.key, 'UTF8')) end,
       case when j.key is not null then sha256(convert_to(concat_ws(E'\\n', j.role, j.kind, j.payload::text), 'UTF8')) end,
       coalesce(j.priority, ${DEFAULT_PRIORITY}),
       greatest(coalesce(j.at, clock_timestamp() + coalesce(j.after_ms, 0) * interval '1 ms'), clock_timestamp()),
-      coalesce(j.max_attempts, ${DEFAULT_ATTEMPTS}), j.traceparent, j.limit_key)::${s}.new_job order by j.n)
+      coalesce(j.max_attempts, ${DEFAULT_ATTEMPTS}), j.traceparent, j.limit_key)::${schema}.new_job order by j.n)
     into items
     from (select e.ordinality::integer as n, r.* from jsonb_array_elements(jobs) with ordinality e,
       lateral (select (e.value->>'role') as role, (e.value->>'kind') as kind, (e.value->'payload') as payload,
@@ -194,15 +194,15 @@ begin${CHECK_JOBS}
   end if;
   for round in 1..20 loop
     exit when items is null or cardinality(items) = 0;
-    delete from ${s}.job_key k using (select d.key from ${s}.job_key d join unnest(items) i on d.key = i.key
+    delete from ${schema}.job_key k using (select d.key from ${schema}.job_key d join unnest(items) i on d.key = i.key
       where d.expires_at < clock_timestamp() order by d.key for update of d) x where k.key = x.key;
     with taken as (
-      insert into ${s}.job_key (key, role, fingerprint, job_id)
+      insert into ${schema}.job_key (key, role, fingerprint, job_id)
       select x.key, x.role, x.fingerprint, x.id
       from (select distinct on (i.key) i.* from unnest(items) i where i.key is not null order by i.key, i.n) x
       order by x.key on conflict (key) do nothing returning job_id),
     put as (
-      insert into ${s}.job (id, role, kind, payload, key, state, priority, run_at, max_attempts, created_at, limit_key,
+      insert into ${schema}.job (id, role, kind, payload, key, state, priority, run_at, max_attempts, created_at, limit_key,
         traceparent)
       overriding system value
       select i.id, i.role, i.kind, i.payload, i.key, case when i.run_at > clock_timestamp() then 2 else 0 end,
@@ -216,8 +216,8 @@ begin${CHECK_JOBS}
     answered := '{}';
     for n, answer, id, state in
       select i.n, case when k.fingerprint = i.fingerprint then 'repeated' else 'conflict' end, k.job_id,
-        case when k.fingerprint = i.fingerprint then ${s}.state_of_job(k.job_id) end
-      from unnest(items) i join ${s}.job_key k on k.key = i.key
+        case when k.fingerprint = i.fingerprint then ${schema}.state_of_job(k.job_id) end
+      from unnest(items) i join ${schema}.job_key k on k.key = i.key
     loop
       return next;
       answered := array_append(answered, n);
@@ -228,59 +228,62 @@ begin${CHECK_JOBS}
   return query select i.n, 'conflict', null::bigint, null from unnest(items) i;
 end $$`;
 
-const oneFunction = (s: string): string => `
-create or replace function ${s}.enqueue_job(role text, kind text, payload jsonb, key text default null,
+const enqueueOneFunction = (schema: string): string => `
+create or replace function ${schema}.enqueue_job(role text, kind text, payload jsonb, key text default null,
   priority integer default 5, run_at timestamptz default null, max_attempts integer default 3,
   limit_key text default null)
 returns table (answer text, id bigint, state text) language sql volatile as $$
-  select e.answer, e.id, e.state from ${s}.enqueue_jobs(jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
+  select e.answer, e.id, e.state from ${schema}.enqueue_jobs(jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
     'role', role, 'kind', kind, 'key', key, 'priority', priority, 'at', run_at, 'max_attempts', max_attempts,
     'limit_key', limit_key))
     || jsonb_build_object('payload', payload))) e
 $$`;
 
 /** Every schema version that changes a job's fields recreates these functions. */
-export const enqueueFunctions = (s: string): readonly string[] => [enqueueFunction(s), oneFunction(s)];
+export const enqueueFunctions = (schema: string): readonly string[] => [
+  enqueueFunction(schema),
+  enqueueOneFunction(schema),
+];
 
 /** Locks the row first. A single statement that races with a claim could match neither the old row nor the new one. */
-const cancelFunction = (s: string): string => `
-create function ${s}.cancel_job(job_id bigint) returns text language plpgsql volatile as $$
+const cancelFunction = (schema: string): string => `
+create function ${schema}.cancel_job(job_id bigint) returns text language plpgsql volatile as $$
 declare
-  found_job ${s}.job;
+  found_job ${schema}.job;
 begin
-  select * into found_job from ${s}.job j where j.id = job_id for update;
+  select * into found_job from ${schema}.job j where j.id = job_id for update;
   if not found then return 'tooLate'; end if;
   if found_job.state = 1 then
-    update ${s}.job j set cancel_asked = true where j.id = job_id;
+    update ${schema}.job j set cancel_asked = true where j.id = job_id;
     return 'requested';
   end if;
-  delete from ${s}.job j where j.id = job_id;
-  insert into ${s}.job_log (id, role, kind, outcome, key, token, attempts, crashes, created_at, finished_at)
+  delete from ${schema}.job j where j.id = job_id;
+  insert into ${schema}.job_log (id, role, kind, outcome, key, token, attempts, crashes, created_at, finished_at)
     values (found_job.id, found_job.role, found_job.kind, 'cancelled', found_job.key, found_job.token,
       found_job.attempts, found_job.crashes, found_job.created_at, clock_timestamp());
-  update ${s}.job_key k set expires_at = clock_timestamp() + interval '7 days'
+  update ${schema}.job_key k set expires_at = clock_timestamp() + interval '7 days'
     where k.key = found_job.key and k.job_id = found_job.id;
   return 'cancelled';
 end $$`;
 
 /** Samples the backlog of all roles once a minute. It runs with the owner's rights, so any account can call it. */
-const sampleFunction = (s: string): string => `
-create function ${s}.sample_jobs() returns void language sql volatile security definer set search_path = pg_catalog as $$
-  insert into ${s}.job_sample (at, backlog, xid)
+const sampleFunction = (schema: string): string => `
+create function ${schema}.sample_jobs() returns void language sql volatile security definer set search_path = pg_catalog as $$
+  insert into ${schema}.job_sample (at, backlog, xid)
   select date_trunc('minute', clock_timestamp()),
-    (select count(*) from (select from ${s}.job j where j.state = 0 limit 10001) x),
+    (select count(*) from (select from ${schema}.job j where j.state = 0 limit 10001) x),
     pg_snapshot_xmax(pg_current_snapshot())::text::bigint
-  where not exists (select from ${s}.job_sample x where x.at = date_trunc('minute', clock_timestamp()))
+  where not exists (select from ${schema}.job_sample x where x.at = date_trunc('minute', clock_timestamp()))
   on conflict (at) do nothing;
-  delete from ${s}.job_sample x where x.at < clock_timestamp() - interval '1 day'
+  delete from ${schema}.job_sample x where x.at < clock_timestamp() - interval '1 day'
 $$`;
 
 /** Grants accounts access to the tables and records which roles each may see. */
-export function grantsOf(
+export function jobGrantStatements(
   name: string,
   grants: Readonly<Record<string, '*' | readonly string[]>>,
 ): readonly string[] {
-  const s = quote(name);
+  const schema = quote(name);
   const accounts = Object.entries(grants);
   if (accounts.length === 0) return [];
   const rows = accounts.flatMap(([account, roles]) =>
@@ -301,7 +304,7 @@ export function grantsOf(
       },
       sequences: ['job_id_seq'],
     }),
-    `delete from ${s}.job_grant where account in (${accounts.map(([account]) => `'${account}'`).join(', ')})`,
-    `insert into ${s}.job_grant (account, role) values ${rows.join(', ')}`,
+    `delete from ${schema}.job_grant where account in (${accounts.map(([account]) => `'${account}'`).join(', ')})`,
+    `insert into ${schema}.job_grant (account, role) values ${rows.join(', ')}`,
   ];
 }

@@ -12,8 +12,8 @@ import {
   transactionOver,
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
-import { isUnknown, translate } from '../../postgres/errors.ts';
-import { lendTransaction } from '../../postgres/lent-transaction.ts';
+import { isResultUnknown, translateError } from '../../postgres/errors.ts';
+import { createHandlerTransaction } from '../../postgres/lent-transaction.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import {
@@ -27,17 +27,17 @@ import {
 } from '../job.ts';
 import {
   type HeldJob,
-  type JobOutboxOf,
+  type JobOutboxWriter,
   type JobStore,
   type JobTransaction,
-  keyConflict,
+  keyConflictError,
   type Settled,
 } from '../job-store.ts';
-import { settledBefore } from './exchange.ts';
+import { findEarlierSettlements } from './exchange.ts';
 import type { Heartbeat } from './heartbeat.ts';
 
 /** Writes a completed job's messages to an outbox, in the job's transaction. */
-export type JobOutbox = JobOutboxOf<PostgresTransaction>;
+export type JobOutbox = JobOutboxWriter<PostgresTransaction>;
 
 export type TransactionPorts = Readonly<{
   /** The quoted schema. */
@@ -55,8 +55,8 @@ export function handlerTransaction(
   held: HeldJob,
 ): JobTransaction<PostgresTransaction> {
   const { schema, transaction, heartbeat, query, outbox } = ports;
-  let isOver = false;
-  const { tx, close, assertNoneRefused } = lendTransaction(heartbeat.own);
+  let hasEnded = false;
+  const { tx, close, assertNoneRejected: assertNoneRefused } = createHandlerTransaction(heartbeat.own);
 
   const undo = (): Promise<void> => {
     close();
@@ -64,9 +64,9 @@ export function handlerTransaction(
     return transaction.rollback();
   };
   const prepare = async ({ publish, enqueue }: Completion): Promise<void> => {
-    const answers = await writeJobs(schema, transaction.query, checkJobs(enqueue));
-    const conflict = answers.find(({ kind }) => kind === 'conflict');
-    if (conflict?.kind === 'conflict') throw keyConflict(conflict.first);
+    const results = await writeJobs(schema, transaction.query, checkJobs(enqueue));
+    const conflict = results.find(({ kind }) => kind === 'conflict');
+    if (conflict?.kind === 'conflict') throw keyConflictError(conflict.first);
     if (publish.length === 0) return;
     if (outbox === undefined) {
       const text =
@@ -79,15 +79,15 @@ export function handlerTransaction(
     const done = JSON.stringify([{ n: 0, ...held, ending: 'done' }]);
     const text = `select ${transaction.shortenIdleSql}, ${schema}.settle_jobs($1) as settled`;
     const [row] = await transaction.query('a completion', text, [done]);
-    const [found] = jsonOf<readonly Readonly<{ state: JobState }>[]>(row, 'settled');
-    return found === undefined ? undefined : { kind: 'settled', state: found.state };
+    const [settledRow] = jsonOf<readonly Readonly<{ state: JobState }>[]>(row, 'settled');
+    return settledRow === undefined ? undefined : { kind: 'settled', state: settledRow.state };
   };
 
   return {
     tx,
     async commit(completion) {
-      if (isOver) throw new PermanentError('TRANSACTION_OVER', "The job's transaction has already ended.");
-      isOver = true;
+      if (hasEnded) throw new PermanentError('TRANSACTION_OVER', "The job's transaction has already ended.");
+      hasEnded = true;
       try {
         await prepare(completion);
         close();
@@ -99,18 +99,18 @@ export function handlerTransaction(
           return settled;
         }
       } catch (error) {
-        const known = translate('a completion', error);
+        const translated = translateError('a completion', error);
         await undo();
-        if (isUnknown(known)) throw known;
-        return { kind: 'refused', error: known };
+        if (isResultUnknown(translated)) throw translated;
+        return { kind: 'refused', error: translated };
       }
       await undo();
-      const [before] = await settledBefore(schema, query, [held]);
-      return before ?? { kind: 'stolen' };
+      const [earlierResult] = await findEarlierSettlements(schema, query, [held]);
+      return earlierResult ?? { kind: 'stolen' };
     },
     async rollback() {
-      if (isOver) return;
-      isOver = true;
+      if (hasEnded) return;
+      hasEnded = true;
       await undo();
     },
   };
@@ -122,13 +122,13 @@ export function jobWriter(schema: string, log: Log): JobStore<PostgresTransactio
     log,
     'inTransaction(pool, (tx) => queue.enqueue(tx, jobs)), or queue.submit(jobs)',
   );
-  return async (tx, given) => {
-    const jobs = checkJobs(given);
+  return async (tx, newJobs) => {
+    const jobs = checkJobs(newJobs);
     check(tx);
     const transactionId = isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined;
     return writeJobs(
       schema,
-      (what, text, values) => statementIn(tx, what, text, values),
+      (operation, text, values) => statementIn(tx, operation, text, values),
       jobs,
       transactionId,
     );
@@ -146,23 +146,26 @@ export async function writeJobs(
   // postgres.js would encode a `jsonb` parameter again. A false condition keeps the function from being called.
   const text = `select n::text as n, answer, id::text as id, state from ${schema}.enqueue_jobs($1::text::jsonb)
     where ${inSameTransaction('$2')}`;
-  const rows = await query('an enqueue', text, [JSON.stringify(jobs.map(lineOf)), transactionId ?? null]);
+  const rows = await query('an enqueue', text, [
+    JSON.stringify(jobs.map(toEnqueueRow)),
+    transactionId ?? null,
+  ]);
   if (rows.length === 0) throw transactionOver();
-  const answers: Enqueued[] = [];
+  const results: Enqueued[] = [];
   for (const { n, answer, id, state } of rows) {
-    const ours = typeof id === 'string' ? id : '';
-    answers[Number(n) - 1] =
+    const jobId = typeof id === 'string' ? id : '';
+    results[Number(n) - 1] =
       answer === 'enqueued'
-        ? { kind: 'enqueued', id: ours }
+        ? { kind: 'enqueued', id: jobId }
         : answer === 'repeated'
-          ? { kind: 'repeated', id: ours, state: state as JobState }
-          : { kind: 'conflict', first: ours };
+          ? { kind: 'repeated', id: jobId, state: state as JobState }
+          : { kind: 'conflict', first: jobId };
   }
-  return answers;
+  return results;
 }
 
 /** Converts a job for `enqueue_jobs`. Defaults are left out, because the server parses each number twice. */
-export const lineOf = (job: CheckedJob) => ({
+export const toEnqueueRow = (job: CheckedJob) => ({
   role: job.role,
   kind: job.kind,
   payload: job.payload,

@@ -8,7 +8,7 @@ import { quote } from '../../postgres/names.ts';
 import type { FinishedJob, JobDetails, JobEnd, JobView, JobViews, UnfinishedState } from '../job-views.ts';
 import { jobJsonOf } from './json.ts';
 
-const LIMIT_MS = 30_000;
+const QUERY_TIMEOUT_MS = 30_000;
 const STATES: readonly UnfinishedState[] = ['ready', 'running', 'waiting'];
 
 const milliseconds = (column: string): string => `extract(epoch from ${column}) * 1000`;
@@ -23,25 +23,25 @@ const COLUMNS = `'id', t.id::text, 'role', t.role, 'kind', t.kind, 'priority', t
 
 /** `schema` must already be validated. */
 export function postgresJobViews(pool: PostgresPool, schema: string, clock: Clock = systemClock()): JobViews {
-  const s = quote(schema);
-  const { query } = connectionsOf(pool, clock, LIMIT_MS);
+  const quotedSchema = quote(schema);
+  const { query } = connectionsOf(pool, clock, QUERY_TIMEOUT_MS);
   return {
     async list({ role, state, pageSize, pageToken }) {
       const text = `select json_build_object(${COLUMNS}, 'state', ${STATE}, 'error', t.error)::text as job
-        from ${s}.job t where ($1::text is null or t.role = $1) and ($2::smallint is null or t.state = $2)
+        from ${quotedSchema}.job t where ($1::text is null or t.role = $1) and ($2::smallint is null or t.state = $2)
           and ($3::bigint is null or t.id < $3) order by t.id desc limit $4`;
-      const number = state === undefined ? null : STATES.indexOf(state);
-      const values = [role ?? null, number, pageToken ?? null, pageSize + 1];
+      const stateCode = state === undefined ? null : STATES.indexOf(state);
+      const values = [role ?? null, stateCode, pageToken ?? null, pageSize + 1];
       const rows = await query('a list of jobs', text, values);
       return pageOf(
-        rows.map((row) => viewOf(jsonOf<Found>(row, 'job'))),
+        rows.map((row) => viewOf(jsonOf<JobRow>(row, 'job'))),
         pageSize,
       );
     },
     async finished({ role, state, pageSize, pageToken }) {
       const text = `select json_build_object('id', g.id::text, 'role', g.role, 'kind', g.kind, 'attempts', g.attempts,
           'finishedMs', ${milliseconds('g.finished_at')})::text as job
-        from ${s}.job_log g where ($1::text is null or g.role = $1) and g.outcome = $2
+        from ${quotedSchema}.job_log g where ($1::text is null or g.role = $1) and g.outcome = $2
           and ($3::bigint is null or g.id < $3) order by g.id desc limit $4`;
       const rows = await query('a list of jobs', text, [
         role ?? null,
@@ -49,46 +49,46 @@ export function postgresJobViews(pool: PostgresPool, schema: string, clock: Cloc
         pageToken ?? null,
         pageSize + 1,
       ]);
-      const found = rows.map((row) => {
+      const result = rows.map((row) => {
         const { finishedMs, ...job } = jsonOf<Omit<FinishedJob, 'finishedAt'> & { finishedMs: number }>(
           row,
           'job',
         );
         return { ...job, finishedAt: new Date(finishedMs) };
       });
-      return pageOf(found, pageSize);
+      return pageOf(result, pageSize);
     },
     async show(id) {
       const text = `select json_build_object(
         'job', (select json_build_object(${COLUMNS}, 'state', ${STATE}, 'error', t.error, 'payload', t.payload,
             'owner', t.owner, 'leaseMs', ${milliseconds('t.lease_until')}, 'cancelAsked', t.cancel_asked)
-          from ${s}.job t where t.id = $1),
+          from ${quotedSchema}.job t where t.id = $1),
         'dead', (select json_build_object(${COLUMNS}, 'state', 'dead', 'payload', t.payload,
             'error', json_build_object('code', d.code, 'text', d.text))
-          from ${s}.job_dead d, jsonb_populate_record(null::${s}.job, d.job) t where d.id = $1),
+          from ${quotedSchema}.job_dead d, jsonb_populate_record(null::${quotedSchema}.job, d.job) t where d.id = $1),
         'ended', (select json_build_object('id', g.id::text, 'role', g.role, 'kind', g.kind, 'state', g.outcome,
             'attempts', g.attempts, 'crashes', g.crashes, 'createdMs', ${milliseconds('g.created_at')})
-          from ${s}.job_log g where g.id = $1 order by g.finished_at desc limit 1),
+          from ${quotedSchema}.job_log g where g.id = $1 order by g.finished_at desc limit 1),
         'ends', (select coalesce(json_agg(json_build_object('outcome', g.outcome,
             'finishedMs', ${milliseconds('g.finished_at')}, 'pickedUpMs', g.picked_up_ms, 'ranMs', g.ran_ms)
             order by g.finished_at), '[]')
-          from ${s}.job_log g where g.id = $1))::text as answer`;
+          from ${quotedSchema}.job_log g where g.id = $1))::text as answer`;
       const [row] = await query('a look at a job', text, [id]);
-      const { job, dead, ended, ends } = jobJsonOf<Looked>(row, 'answer');
-      const found = job ?? dead ?? ended;
-      return found === null ? undefined : detailsOf(found, ends);
+      const { job, dead, ended, ends } = jobJsonOf<ShowResult>(row, 'answer');
+      const result = job ?? dead ?? ended;
+      return result === null ? undefined : detailsOf(result, ends);
     },
   };
 }
 
-/** `found` has one job more than `pageSize` if there is another page. */
-function pageOf<Job extends Readonly<{ id: string }>>(found: readonly Job[], pageSize: number) {
-  const jobs = found.slice(0, pageSize);
+/** `result` has one job more than `pageSize` if there is another page. */
+function pageOf<Job extends Readonly<{ id: string }>>(fetched: readonly Job[], pageSize: number) {
+  const jobs = fetched.slice(0, pageSize);
   const last = jobs.at(-1);
-  return { jobs, ...(found.length > pageSize && last !== undefined && { nextPageToken: last.id }) };
+  return { jobs, ...(fetched.length > pageSize && last !== undefined && { nextPageToken: last.id }) };
 }
 
-type Found = Readonly<
+type JobRow = Readonly<
   Omit<JobView, 'createdAt' | 'runAt' | 'error'> & {
     createdMs: number;
     runMs: number;
@@ -96,21 +96,21 @@ type Found = Readonly<
   }
 >;
 
-type Present<Value> = { readonly [Name in keyof Value]: Value[Name] | null };
+type Nullable<Value> = { readonly [Name in keyof Value]: Value[Name] | null };
 
-type FoundDetails = Pick<JobDetails, 'id' | 'role' | 'kind' | 'state' | 'attempts' | 'crashes'> &
+type JobDetailsRow = Pick<JobDetails, 'id' | 'role' | 'kind' | 'state' | 'attempts' | 'crashes'> &
   Readonly<{ createdMs: number }> &
   Partial<
-    Present<
+    Nullable<
       Readonly<{ runMs: number; leaseMs: number; owner: string; error: NonNullable<JobView['error']> }>
     > &
       Pick<JobDetails, 'priority' | 'maxAttempts' | 'payload' | 'cancelAsked'>
   >;
 
-type Looked = Readonly<{
-  job: FoundDetails | null;
-  dead: FoundDetails | null;
-  ended: FoundDetails | null;
+type ShowResult = Readonly<{
+  job: JobDetailsRow | null;
+  dead: JobDetailsRow | null;
+  ended: JobDetailsRow | null;
   ends: readonly Readonly<{
     outcome: string;
     finishedMs: number;
@@ -119,15 +119,15 @@ type Looked = Readonly<{
   }>[];
 }>;
 
-const viewOf = ({ createdMs, runMs, error, ...rest }: Found): JobView => ({
+const viewOf = ({ createdMs, runMs, error, ...rest }: JobRow): JobView => ({
   ...rest,
   createdAt: new Date(createdMs),
   runAt: new Date(runMs),
   ...(error && { error }),
 });
 
-function detailsOf(found: FoundDetails, ends: Looked['ends']): JobDetails {
-  const { createdMs, runMs, leaseMs, owner, error, cancelAsked = false, ...rest } = found;
+function detailsOf(stored: JobDetailsRow, ends: ShowResult['ends']): JobDetails {
+  const { createdMs, runMs, leaseMs, owner, error, cancelAsked = false, ...rest } = stored;
   const isHeld = rest.state === 'running' && typeof owner === 'string' && typeof leaseMs === 'number';
   return {
     ...rest,

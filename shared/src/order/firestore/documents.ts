@@ -32,10 +32,10 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     recentHashes,
     uncounted,
     lastError,
-    ...plain
+    ...otherFields
   } = patch;
   return {
-    ...plain,
+    ...otherFields,
     ...(lease !== undefined && {
       owner: lease?.owner ?? null,
       leaseMs: lease?.lengthMs ?? 0,
@@ -46,10 +46,10 @@ export function streamFields(sdk: FirestoreSdk, patch: StreamPatch, shard: strin
     ...(lastError !== undefined && { lastError: errorFields(lastError) }),
     ...(nextTryAt !== undefined && { nextTryAt: timestamp(sdk, nextTryAt) }),
     ...(repairedAt !== undefined && { repairedAt: timestamp(sdk, repairedAt) }),
-    ...(waitingSince !== undefined && { waitingSince: sortable(shard, waitingSince) }),
-    ...(readyAt !== undefined && { readyAt: sortable(shard, readyAt) }),
+    ...(waitingSince !== undefined && { waitingSince: toSortableTime(shard, waitingSince) }),
+    ...(readyAt !== undefined && { readyAt: toSortableTime(shard, readyAt) }),
     ...(blocked !== undefined && {
-      blocked: blocked && { at: sortable('', blocked.atMs), code: blocked.code, text: blocked.text },
+      blocked: blocked && { at: toSortableTime('', blocked.atMs), code: blocked.code, text: blocked.text },
     }),
     // Joined into one string, because an array would create one index entry per element.
     ...(run !== undefined && { run: run && { number: run.number, hashes: run.hashes.join(' ') } }),
@@ -81,8 +81,8 @@ export function newStreamFields(
  * fixed.
  */
 export function streamState(snapshot: StoredDocument): StreamState {
-  const data = checked(snapshot, STREAM_FIELDS);
-  const leasedAt = isTimestamp(data.leasedAt) ? micros(data.leasedAt) : undefined;
+  const data = readValidated(snapshot, STREAM_FIELDS);
+  const leasedAt = isTimestamp(data.leasedAt) ? toMicros(data.leasedAt) : undefined;
   return {
     last: data.last as number,
     epoch: data.epoch as string | null,
@@ -102,19 +102,19 @@ export function streamState(snapshot: StoredDocument): StreamState {
     }),
     ...(data.lastError !== undefined && { lastError: errorFields(data.lastError) }),
     suspectsTo: data.suspectsTo as number,
-    nextTryAt: millis(data.nextTryAt) ?? 0,
-    waitingSince: sortedMillis(data.waitingSince),
+    nextTryAt: toMillisOrNull(data.nextTryAt) ?? 0,
+    waitingSince: parseSortableTime(data.waitingSince),
     gapAt: data.gapAt as number | null,
-    repairedAt: millis(data.repairedAt),
-    readyAt: sortedMillis(data.readyAt),
-    run: data.run && { number: data.run.number, hashes: split(data.run.hashes) },
+    repairedAt: toMillisOrNull(data.repairedAt),
+    readyAt: parseSortableTime(data.readyAt),
+    run: data.run && { number: data.run.number, hashes: splitHashes(data.run.hashes) },
     blocked: data.blocked && {
       code: data.blocked.code,
       text: data.blocked.text,
-      atMs: sortedMillis(data.blocked.at) ?? 0,
+      atMs: parseSortableTime(data.blocked.at) ?? 0,
     },
     skipped: data.skipped as StreamState['skipped'],
-    recentHashes: split(data.recentHashes),
+    recentHashes: splitHashes(data.recentHashes),
     ...(data.opening !== undefined && { opening: data.opening as number }),
   };
 }
@@ -131,7 +131,7 @@ export const heldFields = (held: HeldMessage): DocumentData => ({
 
 /** Throws as `streamState` does. */
 export function heldMessage(snapshot: StoredDocument): HeldMessage {
-  const data = checked(snapshot, HELD_FIELDS);
+  const data = readValidated(snapshot, HELD_FIELDS);
   return {
     number: data.number as number,
     hash: data.hash as string,
@@ -152,9 +152,9 @@ export function listedStream(
   try {
     const state = streamState(snapshot);
     if (documentOf(ref).id !== snapshot.id)
-      throw unreadable(snapshot, 'its source and key belong to another stream');
+      throw unreadableError(snapshot, 'its source and key belong to another stream');
     const [version, nowMs] = [versionOf(snapshot.updateTime), millisOf(snapshot.readTime)];
-    if (version === undefined) throw unreadable(snapshot, 'it was deleted');
+    if (version === undefined) throw unreadableError(snapshot, 'it was deleted');
     return { ref, state, version, nowMs };
   } catch (error) {
     return { ref, error };
@@ -163,111 +163,115 @@ export function listedStream(
 
 /** The update time in microseconds, which is a safe integer until the year 2255. */
 export const versionOf = (updateTime: Timestamp | undefined): string | undefined =>
-  updateTime && String(micros(updateTime));
+  updateTime && String(toMicros(updateTime));
 
 export function updateTimeOf(sdk: FirestoreSdk, version: string): Timestamp {
-  const all = Number(version);
-  const seconds = Math.floor(all / 1_000_000);
-  return new sdk.Timestamp(seconds, (all - seconds * 1_000_000) * 1_000);
+  const totalMicros = Number(version);
+  const seconds = Math.floor(totalMicros / 1_000_000);
+  return new sdk.Timestamp(seconds, (totalMicros - seconds * 1_000_000) * 1_000);
 }
 
-export const millisOf = (time: Timestamp): number => Math.floor(micros(time) / 1_000);
+export const millisOf = (time: Timestamp): number => Math.floor(toMicros(time) / 1_000);
 
 /**
  * A sortable time with its shard prefix, such as `07 2026-12-01T08:00:00.000Z`. Rounded up, so that nothing is early.
  */
-export const sortable = (shard: string, ms: number | null): string | null =>
+export const toSortableTime = (shard: string, ms: number | null): string | null =>
   ms === null ? null : `${shard}${new Date(Math.ceil(ms)).toISOString()}`;
 
-/** Returns the time part of a `sortable` value, or an empty string for any other value. */
-export const sortedTime = (value: unknown): string =>
-  typeof value === 'string' ? (SORTABLE.exec(value)?.[1] ?? '') : '';
+/** Returns the time part of a `toSortableTime` value, or an empty string for any other value. */
+export const timePartOf = (value: unknown): string =>
+  typeof value === 'string' ? (SORTABLE_TIME_PATTERN.exec(value)?.[1] ?? '') : '';
 
-const SORTABLE = /^(?:\d\d )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)$/;
+const SORTABLE_TIME_PATTERN = /^(?:\d\d )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)$/;
 
-function sortedMillis(value: unknown): number | null {
-  const time = sortedTime(value);
+function parseSortableTime(value: unknown): number | null {
+  const time = timePartOf(value);
   return time === '' ? null : Date.parse(time);
 }
 
-const micros = ({ seconds, nanoseconds }: Timestamp): number =>
+const toMicros = ({ seconds, nanoseconds }: Timestamp): number =>
   seconds * 1_000_000 + Math.floor(nanoseconds / 1_000);
 
-const millis = (value: unknown): number | null => (isTimestamp(value) ? millisOf(value) : null);
+const toMillisOrNull = (value: unknown): number | null => (isTimestamp(value) ? millisOf(value) : null);
 
 /** Rounded up, so that nothing is due before its time. 0 means "not set", as null does. */
 const timestamp = (sdk: FirestoreSdk, ms: number | null): Timestamp | null =>
   ms === null || ms === 0 ? null : sdk.Timestamp.fromMillis(Math.ceil(ms));
 
-const split = (text: string): readonly string[] => (text === '' ? [] : text.split(' '));
+const splitHashes = (text: string): readonly string[] => (text === '' ? [] : text.split(' '));
 
 type Check = (value: unknown) => boolean;
 type Fields = Readonly<Record<string, Check>>;
 
-function checked(snapshot: StoredDocument, fields: Fields): DocumentData {
+function readValidated(snapshot: StoredDocument, fields: Fields): DocumentData {
   const data = dataOf(snapshot) ?? {};
   if (data.v !== STREAM_FORMAT) {
-    const found = JSON.stringify(data.v);
-    throw unreadable(snapshot, `it has format version ${found}. Expected: ${STREAM_FORMAT}`);
+    const foundVersion = JSON.stringify(data.v);
+    throw unreadableError(snapshot, `it has format version ${foundVersion}. Expected: ${STREAM_FORMAT}`);
   }
-  const wrong = wrongField(fields, data);
-  if (wrong === undefined) return data;
-  throw unreadable(snapshot, `its field ${wrong} is missing or has the wrong type`);
+  const invalidField = findInvalidField(fields, data);
+  if (invalidField === undefined) return data;
+  throw unreadableError(snapshot, `its field ${invalidField} is missing or has the wrong type`);
 }
 
-const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
+const unreadableError = (snapshot: StoredDocument, text: string): TransientError =>
   new TransientError('UNREADABLE_STATE', `Cannot read document ${snapshot.ref.path}: ${text}.`);
 
 /** Returns the name of the first invalid field. */
-const wrongField = (fields: Fields, data: Readonly<Record<string, unknown>>): string | undefined =>
-  Object.entries(fields).find(([name, isRight]) => !isRight(data[name]))?.[0];
+const findInvalidField = (fields: Fields, data: Readonly<Record<string, unknown>>): string | undefined =>
+  Object.entries(fields).find(([name, isValid]) => !isValid(data[name]))?.[0];
 
-const isWhole: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+const isNonNegativeInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText: Check = (value) => typeof value === 'string';
 const isTime: Check = isTimestamp;
-const isSortable: Check = (value) => sortedTime(value) !== '';
+const isSortable: Check = (value) => timePartOf(value) !== '';
 const orNull =
   (check: Check): Check =>
   (value) =>
     value === null || check(value);
-const has =
+const hasFields =
   (fields: Fields): Check =>
   (value) =>
     typeof value === 'object' &&
     value !== null &&
-    wrongField(fields, value as Record<string, unknown>) === undefined;
+    findInvalidField(fields, value as Record<string, unknown>) === undefined;
 
 const STREAM_FIELDS: Fields = {
-  last: isWhole,
+  last: isNonNegativeInteger,
   epoch: orNull(isText),
   commit: isText,
-  held: isWhole,
+  held: isNonNegativeInteger,
   owner: orNull(isText),
   leasedAt: orNull(isTime),
-  leaseMs: isWhole,
-  leaseTo: isWhole,
-  attempts: isWhole,
-  uncounted: (value) => value === undefined || has({ number: isWhole, failures: isWhole })(value),
-  lastError: (value) => value === undefined || has({ number: isWhole, code: isText, text: isText })(value),
-  suspectsTo: isWhole,
+  leaseMs: isNonNegativeInteger,
+  leaseTo: isNonNegativeInteger,
+  attempts: isNonNegativeInteger,
+  uncounted: (value) =>
+    value === undefined || hasFields({ number: isNonNegativeInteger, failures: isNonNegativeInteger })(value),
+  lastError: (value) =>
+    value === undefined || hasFields({ number: isNonNegativeInteger, code: isText, text: isText })(value),
+  suspectsTo: isNonNegativeInteger,
   nextTryAt: orNull(isTime),
   waitingSince: orNull(isSortable),
-  gapAt: orNull(isWhole),
+  gapAt: orNull(isNonNegativeInteger),
   repairedAt: orNull(isTime),
   readyAt: orNull(isSortable),
-  run: orNull(has({ number: isWhole, hashes: isText })),
-  blocked: orNull(has({ at: isSortable, code: isText, text: isText })),
-  skipped: (value) => Array.isArray(value) && value.every(has({ from: isWhole, to: isWhole })),
+  run: orNull(hasFields({ number: isNonNegativeInteger, hashes: isText })),
+  blocked: orNull(hasFields({ at: isSortable, code: isText, text: isText })),
+  skipped: (value) =>
+    Array.isArray(value) && value.every(hasFields({ from: isNonNegativeInteger, to: isNonNegativeInteger })),
   recentHashes: isText,
   // Present only if the stream started at its counter.
-  opening: (value) => value === undefined || isWhole(value),
+  opening: (value) => value === undefined || isNonNegativeInteger(value),
 };
 
 const HELD_FIELDS: Fields = {
-  number: isWhole,
+  number: isNonNegativeInteger,
   hash: isText,
   source: isText,
   message: (value) => value instanceof Uint8Array,
-  payload: (value) => value === undefined || has({ id: isText, bytes: isWhole, digest: isText })(value),
-  unchecked: (value) => value === undefined || has({ epoch: orNull(isText) })(value),
+  payload: (value) =>
+    value === undefined || hasFields({ id: isText, bytes: isNonNegativeInteger, digest: isText })(value),
+  unchecked: (value) => value === undefined || hasFields({ epoch: orNull(isText) })(value),
 };

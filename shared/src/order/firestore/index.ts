@@ -18,11 +18,11 @@ import type {
 } from '@google-cloud/firestore';
 import type { Firestore } from '@google-cloud/firestore';
 import { boundedCalls, type CallOptions, CALL_SHAPE } from '../../firestore/calls.ts';
-import { isRefused } from '../../firestore/errors.ts';
-import { checkOptions, text, whole } from '../../core/options.ts';
+import { isPreconditionFailure } from '../../firestore/errors.ts';
+import { checkOptions, text, integer } from '../../core/options.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { oldStreams } from '../../firestore/unmigrated.ts';
-import { atMost, countMatches, dataOf } from '../../firestore/values.ts';
+import { limitResults, countMatches, dataOf } from '../../firestore/values.ts';
 import { hashOf } from '../../core/hash.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
 import { counterDocuments, counterOf, type FirestoreCountersOptions } from '../../sequence/firestore.ts';
@@ -37,7 +37,7 @@ import {
   updateTimeOf,
   versionOf,
 } from './documents.ts';
-import { countOf, MOST_SHARDS, pageOf, shardOf } from './lists.ts';
+import { countStreams, MAX_SHARDS, readStreamPage, shardOf } from './lists.ts';
 import type { CounterStart } from '../options.ts';
 import type { StreamState } from '../stream-state.ts';
 import type { StreamAdmin, StreamChange, StreamDocument, StreamRef, StreamStore } from '../stream-store.ts';
@@ -76,7 +76,7 @@ export function firestoreStreams(
   checkOptions<FirestoreStreamsOptions>(options, {
     ...CALL_SHAPE,
     collection: text,
-    shards: whole(1, MOST_SHARDS),
+    shards: integer(1, MAX_SHARDS),
   });
   const { collection = 'pubsub-guarantees-order', shards = 16 } = options;
   const calls = boundedCalls(options);
@@ -85,11 +85,12 @@ export function firestoreStreams(
     client.collection(collection).doc(hashOf(consumer)).collection(`${collection}-streams`);
   const documentOf = (ref: StreamRef): DocumentReference =>
     streamsOf(ref.consumer).doc(hashOf(ref.consumer, ref.source, ref.key));
-  const heldOf = (stream: DocumentReference): CollectionReference => stream.collection(`${collection}-held`);
+  const heldCollectionOf = (stream: DocumentReference): CollectionReference =>
+    stream.collection(`${collection}-held`);
   const heldDocument = (stream: DocumentReference, number: number): DocumentReference =>
-    heldOf(stream).doc(hashOf(stream.id, String(number)));
-  const heldFrom = (ref: StreamRef, from: number, limit: number): Query =>
-    heldOf(documentOf(ref)).where('number', '>=', from).orderBy('number').limit(limit);
+    heldCollectionOf(stream).doc(hashOf(stream.id, String(number)));
+  const heldQuery = (ref: StreamRef, from: number, limit: number): Query =>
+    heldCollectionOf(documentOf(ref)).where('number', '>=', from).orderBy('number').limit(limit);
 
   /** The methods that a write batch and a transaction share. In both, `create` fails if the document exists. */
   type Writer = Readonly<{
@@ -116,37 +117,37 @@ export function firestoreStreams(
   // The server's clock minus this process's, from the latest list. It sets the cutoff for due streams.
   let skewMs = 0;
 
-  const old = oldStreams(client.collection(collection), calls);
+  const unmigratedStreams = oldStreams(client.collection(collection), calls);
   /** A stream without a document starts at its first number, which is wrong if it only awaits its migration. */
   const toStream = async (ref: StreamRef, snapshot: DocumentSnapshot): Promise<StreamDocument> => {
-    if (!snapshot.exists) await old.assertNew(ref.consumer, ref.key);
+    if (!snapshot.exists) await unmigratedStreams.assertNew(ref.consumer, ref.key);
     return streamDocument(snapshot);
   };
 
-  return withMigrationCheck<StreamStore & StreamAdmin>(old.check, {
+  return withMigrationCheck<StreamStore & StreamAdmin>(unmigratedStreams.check, {
     maxHeldBytes: MAX_HELD_BYTES,
 
     read: (ref) => calls.call('read of a stream', async () => toStream(ref, await documentOf(ref).get())),
 
     held: (ref, from, limit) =>
       calls.call('read of held messages', async () =>
-        atMost(limit, await heldFrom(ref, from, limit).get()).docs.map(heldMessage),
+        limitResults(limit, await heldQuery(ref, from, limit).get()).docs.map(heldMessage),
       ),
 
     async commit(ref, { version, state }, change) {
       const batch = firestore.batch();
-      const guarded: Writer = {
+      const conditionalWriter: Writer = {
         create: (document, data) => batch.create(document, data),
         update: (document, data) =>
           batch.update(document, data, { lastUpdateTime: updateTimeOf(sdk, version ?? '0') }),
         delete: (document) => batch.delete(document),
       };
-      write(guarded, ref, version !== undefined, state, change);
+      write(conditionalWriter, ref, version !== undefined, state, change);
       try {
         const [result] = await calls.call('commit to a stream', () => batch.commit());
         return versionOf(result?.writeTime);
       } catch (error) {
-        if (isRefused(error)) return undefined;
+        if (isPreconditionFailure(error)) return undefined;
         throw error;
       }
     },
@@ -162,19 +163,19 @@ export function firestoreStreams(
         await calls.call('hold of messages', () => batch.commit());
         return true;
       } catch (error) {
-        if (isRefused(error)) return false;
+        if (isPreconditionFailure(error)) return false;
         throw error;
       }
     },
 
     transact: (ref, work) =>
-      calls.transaction('transaction on a stream', async (alive) => {
-        let answer: Readonly<{ result: Awaited<ReturnType<typeof work>> }> | undefined;
+      calls.transaction('transaction on a stream', async (assertNotTimedOut) => {
+        let completed: Readonly<{ result: Awaited<ReturnType<typeof work>> }> | undefined;
         try {
           await firestore.runTransaction(
             async (transaction) => {
-              alive();
-              answer = undefined;
+              assertNotTimedOut();
+              completed = undefined;
               let exists: boolean | undefined;
               const result = await work({
                 async read() {
@@ -183,47 +184,49 @@ export function firestoreStreams(
                   return toStream(ref, snapshot);
                 },
                 held: async (from, limit) =>
-                  atMost(limit, await transaction.get(heldFrom(ref, from, limit))).docs.map(heldMessage),
+                  limitResults(limit, await transaction.get(heldQuery(ref, from, limit))).docs.map(
+                    heldMessage,
+                  ),
                 commit: (state, change) => write(transaction, ref, exists ?? true, state, change),
               });
-              alive();
-              answer = { result };
+              assertNotTimedOut();
+              completed = { result };
             },
             { maxAttempts: calls.maxAttempts },
           );
         } catch (error) {
-          if (answer === undefined || !isRefused(error)) throw error;
-          return { applied: false, result: answer.result };
+          if (completed === undefined || !isPreconditionFailure(error)) throw error;
+          return { applied: false, result: completed.result };
         }
-        if (answer === undefined) throw new Error('The transaction ended without running its callback.');
-        return { applied: true, result: answer.result };
+        if (completed === undefined) throw new Error('The transaction ended without running its callback.');
+        return { applied: true, result: completed.result };
       }),
 
     list: (consumer, query) =>
       calls.call('list of streams', async () => {
         const streams = streamsOf(consumer);
         let untilMs = calls.clock.now() + skewMs;
-        let found = await pageOf(streams, query, shards, untilMs);
+        let page = await readStreamPage(streams, query, shards, untilMs);
         // This process's clock is behind or has jumped, so query again with the server's time.
-        if (found.documents.length < query.limit && found.nowMs - untilMs > TOLERATED_SKEW_MS) {
-          untilMs = found.nowMs;
-          found = await pageOf(streams, query, shards, untilMs);
+        if (page.documents.length < query.limit && page.nowMs - untilMs > TOLERATED_SKEW_MS) {
+          untilMs = page.nowMs;
+          page = await readStreamPage(streams, query, shards, untilMs);
         }
-        skewMs = found.nowMs - calls.clock.now();
+        skewMs = page.nowMs - calls.clock.now();
         return {
-          streams: found.documents.map((document) => listedStream(document, consumer, documentOf)),
-          ...(found.next !== undefined && { next: found.next }),
+          streams: page.documents.map((document) => listedStream(document, consumer, documentOf)),
+          ...(page.next !== undefined && { next: page.next }),
         };
       }),
 
     count: (consumer, state) =>
       calls.call('count of streams', () =>
-        countOf(streamsOf(consumer), state, shards, calls.clock.now() + skewMs),
+        countStreams(streamsOf(consumer), state, shards, calls.clock.now() + skewMs),
       ),
 
     countHeld: (ref) =>
       calls.call('count of held messages', async () => {
-        return countMatches(heldOf(documentOf(ref)));
+        return countMatches(heldCollectionOf(documentOf(ref)));
       }),
   });
 }

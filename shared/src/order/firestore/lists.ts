@@ -7,14 +7,14 @@
  * would need a composite index.
  */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
-import { refused } from '../../core/errors.ts';
+import { optionError } from '../../core/errors.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { atMost, countMatches } from '../../firestore/values.ts';
-import { millisOf, sortable, sortedTime } from './documents.ts';
+import { limitResults, countMatches } from '../../firestore/values.ts';
+import { millisOf, toSortableTime, timePartOf } from './documents.ts';
 import type { ListedState, StreamQuery } from '../stream-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
 
-type Found = Readonly<{
+type DocumentPage = Readonly<{
   documents: readonly QueryDocumentSnapshot[];
   next?: string;
   /** The server's read time. */
@@ -23,14 +23,14 @@ type Found = Readonly<{
 
 type TimedState = Exclude<ListedState, 'any'>;
 /** The end of a page: its last time and document ID. */
-type Place = readonly [time: string, id: string];
+type PageCursor = readonly [time: string, id: string];
 
-const FIELD = { due: 'readyAt', waiting: 'waitingSince', blocked: 'blocked.at' } as const;
+const TIME_FIELD_BY_STATE = { due: 'readyAt', waiting: 'waitingSince', blocked: 'blocked.at' } as const;
 /** Each shard is asked for its share of a page, but at least this many, because shards are uneven. */
-const SMALLEST_SHARE = 4;
+const MIN_PER_SHARD = 4;
 
 /** The name of a shard has two digits. */
-export const MOST_SHARDS = 100;
+export const MAX_SHARDS = 100;
 
 /** Returns the shard prefix for a stream's document ID. */
 export const shardOf = (id: string, shards: number): string =>
@@ -38,8 +38,8 @@ export const shardOf = (id: string, shards: number): string =>
 
 const shardName = (index: number): string => `${String(index).padStart(2, '0')} `;
 
-const firstFrom = (streams: CollectionReference, state: TimedState, shard: string) =>
-  selectFields(streams.where(FIELD[state], '>=', shard).orderBy(FIELD[state]))
+const readFirstFromShard = (streams: CollectionReference, state: TimedState, shard: string) =>
+  selectFields(streams.where(TIME_FIELD_BY_STATE[state], '>=', shard).orderBy(TIME_FIELD_BY_STATE[state]))
     .limit(1)
     .get();
 
@@ -54,8 +54,8 @@ async function shardsOf(
 ): Promise<readonly string[]> {
   // Streams are rarely blocked, so that time has no shard.
   if (state === 'blocked') return [''];
-  const hasMore = shards < MOST_SHARDS && !(await firstFrom(streams, state, shardName(shards))).empty;
-  return Array.from({ length: hasMore ? MOST_SHARDS : shards }, (_, index) => shardName(index));
+  const hasMore = shards < MAX_SHARDS && !(await readFirstFromShard(streams, state, shardName(shards))).empty;
+  return Array.from({ length: hasMore ? MAX_SHARDS : shards }, (_, index) => shardName(index));
 }
 
 /**
@@ -63,70 +63,78 @@ async function shardsOf(
  * the next page. Firestore bills one read per shard even for an empty result, so a single read first checks whether any
  * stream is in the state.
  */
-export async function pageOf(
+export async function readStreamPage(
   streams: CollectionReference,
   query: StreamQuery,
   shards: number,
   nowMs: number,
-): Promise<Found> {
+): Promise<DocumentPage> {
   const sdk = sdkOf(streams.firestore);
   const { state, forMs = 0, limit, after } = query;
-  const place = after === undefined ? undefined : placeOf(after);
-  if (state === 'any') return anyPage(streams, limit, place);
+  const cursor = after === undefined ? undefined : parsePageToken(after);
+  if (state === 'any') return pageOfAllStreams(streams, limit, cursor);
   const until = nowMs - forMs;
-  if (place === undefined && state !== 'blocked') {
-    const any = await firstFrom(streams, state, '');
-    if (any.empty) return { documents: [], nowMs: millisOf(any.readTime) };
+  if (cursor === undefined && state !== 'blocked') {
+    const firstMatch = await readFirstFromShard(streams, state, '');
+    if (firstMatch.empty) return { documents: [], nowMs: millisOf(firstMatch.readTime) };
   }
-  const names = await shardsOf(streams, state, shards);
-  const share = Math.min(limit, Math.max(SMALLEST_SHARE, Math.ceil(limit / names.length)));
-  const answers = await Promise.all(
-    names.map(async (shard) => {
-      const all = within(streams, state, shard, until).orderBy(sdk.FieldPath.documentId()).limit(share);
-      const rest = place === undefined ? all : all.startAfter(`${shard}${place[0]}`, streams.doc(place[1]));
-      return atMost(share, await rest.get());
+  const shardNames = await shardsOf(streams, state, shards);
+  const perShardLimit = Math.min(limit, Math.max(MIN_PER_SHARD, Math.ceil(limit / shardNames.length)));
+  const shardResults = await Promise.all(
+    shardNames.map(async (shard) => {
+      const baseQuery = shardRangeQuery(streams, state, shard, until)
+        .orderBy(sdk.FieldPath.documentId())
+        .limit(perShardLimit);
+      const pageQuery =
+        cursor === undefined
+          ? baseQuery
+          : baseQuery.startAfter(`${shard}${cursor[0]}`, streams.doc(cursor[1]));
+      return limitResults(perShardLimit, await pageQuery.get());
     }),
   );
-  const at = (document: QueryDocumentSnapshot): string =>
-    `${sortedTime(document.get(FIELD[state]))} ${document.id}`;
-  const ends = answers
-    .filter(({ docs }) => docs.length === share)
-    .flatMap(({ docs }) => docs.slice(-1).map(at))
+  const sortKeyOf = (document: QueryDocumentSnapshot): string =>
+    `${timePartOf(document.get(TIME_FIELD_BY_STATE[state]))} ${document.id}`;
+  const fullShardEnds = shardResults
+    .filter(({ docs }) => docs.length === perShardLimit)
+    .flatMap(({ docs }) => docs.slice(-1).map(sortKeyOf))
     .toSorted();
-  const sorted = answers
+  const sorted = shardResults
     .flatMap(({ docs }) => docs)
-    .map((document) => ({ document, at: at(document) }))
+    .map((document) => ({ document, at: sortKeyOf(document) }))
     .toSorted((left, right) => (left.at < right.at ? -1 : 1));
-  const [end] = ends;
-  const known = end === undefined ? sorted : sorted.filter((one) => one.at <= end);
-  const page = known.slice(0, limit);
+  const [end] = fullShardEnds;
+  const safeToReturn = end === undefined ? sorted : sorted.filter((entry) => entry.at <= end);
+  const page = safeToReturn.slice(0, limit);
   const last = page.at(-1);
-  const more = last !== undefined && (end !== undefined || known.length > limit);
+  const hasNextPage = last !== undefined && (end !== undefined || safeToReturn.length > limit);
   return {
     documents: page.map(({ document }) => document),
-    nowMs: Math.max(...answers.map(({ readTime }) => millisOf(readTime))),
-    ...(more && { next: tokenOf(last.at.split(' ')) }),
+    nowMs: Math.max(...shardResults.map(({ readTime }) => millisOf(readTime))),
+    ...(hasNextPage && { next: toPageToken(last.at.split(' ')) }),
   };
 }
 
-async function anyPage(
+async function pageOfAllStreams(
   streams: CollectionReference,
   limit: number,
-  place: Place | undefined,
-): Promise<Found> {
+  cursor: PageCursor | undefined,
+): Promise<DocumentPage> {
   const sdk = sdkOf(streams.firestore);
-  const all = streams.orderBy(sdk.FieldPath.documentId()).limit(limit + 1);
-  const found = await (place === undefined ? all : all.startAfter(streams.doc(place[1]))).get();
-  const documents = found.docs.slice(0, limit);
+  const baseQuery = streams.orderBy(sdk.FieldPath.documentId()).limit(limit + 1);
+  const results = await (cursor === undefined
+    ? baseQuery
+    : baseQuery.startAfter(streams.doc(cursor[1]))
+  ).get();
+  const documents = results.docs.slice(0, limit);
   const last = documents.at(-1);
   return {
     documents,
-    nowMs: millisOf(found.readTime),
-    ...(last !== undefined && found.size > limit && { next: tokenOf(['', last.id]) }),
+    nowMs: millisOf(results.readTime),
+    ...(last !== undefined && results.size > limit && { next: toPageToken(['', last.id]) }),
   };
 }
 
-export async function countOf(
+export async function countStreams(
   streams: CollectionReference,
   state: ListedState,
   shards: number,
@@ -135,20 +143,30 @@ export async function countOf(
   const queries =
     state === 'any'
       ? [streams]
-      : (await shardsOf(streams, state, shards)).map((shard) => within(streams, state, shard, nowMs));
+      : (await shardsOf(streams, state, shards)).map((shard) =>
+          shardRangeQuery(streams, state, shard, nowMs),
+        );
   const counts = await Promise.all(queries.map(countMatches));
   return counts.reduce((sum, count) => sum + count, 0);
 }
 
-function within(streams: CollectionReference, state: TimedState, shard: string, untilMs: number): Query {
-  const until = sortable(shard, Math.max(0, Math.floor(untilMs)));
-  return streams.where(FIELD[state], '>=', shard).where(FIELD[state], '<=', until).orderBy(FIELD[state]);
+function shardRangeQuery(
+  streams: CollectionReference,
+  state: TimedState,
+  shard: string,
+  untilMs: number,
+): Query {
+  const until = toSortableTime(shard, Math.max(0, Math.floor(untilMs)));
+  return streams
+    .where(TIME_FIELD_BY_STATE[state], '>=', shard)
+    .where(TIME_FIELD_BY_STATE[state], '<=', until)
+    .orderBy(TIME_FIELD_BY_STATE[state]);
 }
 
-const tokenOf = (parts: readonly string[]): string =>
+const toPageToken = (parts: readonly string[]): string =>
   Buffer.from(JSON.stringify(parts)).toString('base64url');
 
-function placeOf(token: string): Place {
+function parsePageToken(token: string): PageCursor {
   try {
     const parts: unknown = JSON.parse(Buffer.from(token, 'base64url').toString());
     if (Array.isArray(parts) && parts.length === 2 && /^[\w-]{1,100}$/.test(String(parts[1])))
@@ -156,5 +174,5 @@ function placeOf(token: string): Place {
   } catch {
     // An invalid token is rejected below.
   }
-  throw refused('pageToken', token, 'the nextPageToken from a list with the same state');
+  throw optionError('pageToken', token, 'the nextPageToken from a list with the same state');
 }

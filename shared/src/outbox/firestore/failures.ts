@@ -2,7 +2,7 @@
 import type { CollectionReference, Firestore } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { atMost, fieldOf } from '../../firestore/values.ts';
+import { limitResults, fieldOf } from '../../firestore/values.ts';
 import { reopenedFields } from './rows.ts';
 import type { RowFailure, RelayStore } from '../outbox-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
@@ -26,12 +26,12 @@ export function firestoreFailures(
           selectFields(rows.orderBy('failedAt', 'desc').limit(limit), 'failure').get(),
         ]);
         return {
-          streams: atMost(limit, blocked).docs.map((document) => ({
+          streams: limitResults(limit, blocked).docs.map((document) => ({
             ref: { key: String(document.get('key')), epoch: String(document.get('epoch')) },
             blocked: fieldOf(document, 'blocked') as RowFailure,
             sent: Number(document.get('sent')),
           })),
-          rows: atMost(limit, failed).docs.map((document) => ({
+          rows: limitResults(limit, failed).docs.map((document) => ({
             id: document.id,
             code: String(document.get('failure.code')),
             text: String(document.get('failure.text')),

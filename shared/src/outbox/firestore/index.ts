@@ -16,7 +16,7 @@
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { refused } from '../../core/errors.ts';
+import { optionError } from '../../core/errors.ts';
 import { boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { counterDocuments, counterOf } from '../../sequence/firestore.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
@@ -31,11 +31,11 @@ import {
   checkOptions,
   clock as aClock,
   durationFrom,
-  keptFor,
+  retentionFrom,
   text,
   transaction as aTransaction,
 } from '../../core/options.ts';
-import { SHARDS, someShards } from '../../core/shards.ts';
+import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 
 export type FirestoreOutboxOptions = Pick<CallOptions, 'callTimeout' | 'clock'> &
   Readonly<{
@@ -84,37 +84,43 @@ export function firestoreOutbox(
     streams: text,
     counters: text,
     scope: text,
-    retention: keptFor('1m'),
-    shards: someShards,
+    retention: retentionFrom('1m'),
+    shards: shardCount,
   });
   const sdk = sdkOf(firestore);
   const { rows = 'pubsub-guarantees-outbox-rows', streams = 'pubsub-guarantees-outbox-streams' } = options;
-  const { retention = '8d', counters, scope, shards = SHARDS } = options;
-  if (rows === streams) throw refused('rows', rows, `a different collection from streams ("${streams}")`);
+  const { retention = '8d', counters, scope, shards = DEFAULT_SHARDS } = options;
+  if (rows === streams) throw optionError('rows', rows, `a different collection from streams ("${streams}")`);
   const retentionMs = toMilliseconds(retention, 'retention');
-  const rowsOf = firestore.collection(rows);
+  const rowCollection = firestore.collection(rows);
   const counterAt = counterDocuments(firestore, {
     ...(counters !== undefined && { collection: counters }),
     ...(scope !== undefined && { scope }),
   });
 
   const calls = boundedCalls(options);
-  const places = { rows: rowsOf, streams: firestore.collection(streams), counterAt, retentionMs, shards };
-  const relayStore = firestoreRelay(firestore, calls, places);
-  const old = oldOutbox(places.rows, places.streams, calls);
+  const locations = {
+    rows: rowCollection,
+    streams: firestore.collection(streams),
+    counterAt,
+    retentionMs,
+    shards,
+  };
+  const relayStore = firestoreRelay(firestore, calls, locations);
+  const unmigratedOutbox = oldOutbox(locations.rows, locations.streams, calls);
 
-  return withMigrationCheck<OutboxStore<Transaction>>(old.check, {
+  return withMigrationCheck<OutboxStore<Transaction>>(unmigratedOutbox.check, {
     ...relayStore,
     async first(prefix) {
       // The old collection is read first, so a row that the upgrade moves between the two reads is still found.
-      await old.assertNoInboxRows(prefix);
+      await unmigratedOutbox.assertNoInboxRows(prefix);
       return relayStore.first(prefix);
     },
     project: () => projectOf(firestore),
     maxMessageBytes: MAX_MESSAGE_BYTES,
     async readSlot(transaction, firstRow, key) {
       aTransaction('transaction', transaction);
-      const document = rowsOf.doc(firstRow);
+      const document = rowCollection.doc(firstRow);
       const [row, counter] = await (key === undefined
         ? transaction.getAll(document)
         : transaction.getAll(document, counterAt(key)));
@@ -123,7 +129,7 @@ export function firestoreOutbox(
       const outboxed: unknown = (counter && fieldOf(counter, 'outboxed')) ?? 0;
       const committed = data && {
         count: Number(data['count']),
-        ...placeIn(rowOfFields(firstRow, data)),
+        ...optionalPlace(rowOfFields(firstRow, data)),
       };
       return {
         ...(committed !== undefined && { committed }),
@@ -132,10 +138,10 @@ export function firestoreOutbox(
         }),
       };
     },
-    writeSlot(transaction, { rows: written, head, lease }) {
-      for (const [index, row] of written.entries()) {
-        const of = { count: written.length, index, lease, shards };
-        transaction.create(rowsOf.doc(row.id), newRowFields(sdk, row, of));
+    writeSlot(transaction, { rows: newRows, head, lease }) {
+      for (const [index, row] of newRows.entries()) {
+        const rowOptions = { count: newRows.length, index, lease, shards };
+        transaction.create(rowCollection.doc(row.id), newRowFields(sdk, row, rowOptions));
       }
       if (head === undefined) return;
       const { key, epoch, next, outboxed, isNew } = head;
@@ -145,4 +151,4 @@ export function firestoreOutbox(
   });
 }
 
-const placeIn = ({ place }: ReturnType<typeof rowOfFields>) => (place === undefined ? {} : { place });
+const optionalPlace = ({ place }: ReturnType<typeof rowOfFields>) => (place === undefined ? {} : { place });

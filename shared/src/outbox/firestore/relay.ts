@@ -1,17 +1,24 @@
 /** The relay's reads and writes in Firestore. Leases and due times compare server timestamps with read times. */
 import type { CollectionReference, DocumentReference, Firestore, Timestamp } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
-import { at, isTimestamp, refusable, timestampAt, toTime, toVersion } from '../../firestore/timestamps.ts';
+import {
+  versionPrecondition,
+  isTimestamp,
+  createConditionalWriter,
+  timestampAt,
+  versionToTimestamp,
+  toVersion,
+} from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { atMost, countMatches, dataOf, getAtMost } from '../../firestore/values.ts';
+import { limitResults, countMatches, dataOf, getWithLimit } from '../../firestore/values.ts';
 import { counterOf } from '../../sequence/firestore.ts';
 import {
   createdMsOf,
   isWritersLease,
   leaseFields,
   leaseOf,
-  LOOKED_FIELDS,
-  lookedOf,
+  ROW_STATUS_FIELDS,
+  rowStatusOf,
   nextTryOf,
   PENDING_FIELDS,
   pendingRowOf,
@@ -24,8 +31,8 @@ import {
   streamId,
   streamRowOf,
   streamStateOf,
-  watchFields,
-  watchId,
+  parkedEntryFields,
+  parkedEntryId,
 } from './rows.ts';
 import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
@@ -33,7 +40,7 @@ import { findRetrying, findRetryingRows } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
 import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
 
-export type Places = Readonly<{
+export type OutboxLocations = Readonly<{
   rows: CollectionReference;
   streams: CollectionReference;
   counterAt: (key: string) => DocumentReference;
@@ -47,18 +54,18 @@ const DUE_MARGIN_MS = 1_000;
 export function firestoreRelay(
   firestore: Firestore,
   calls: Calls,
-  { rows, streams, counterAt, retentionMs, shards }: Places,
+  { rows, streams, counterAt, retentionMs, shards }: OutboxLocations,
 ): RelayStore {
   const sdk = sdkOf(firestore);
   const { call, clock } = calls;
   const bound = streams.doc('bound');
-  const sent = () => sentFields(sdk, clock.now(), retentionMs);
-  const unlessRefused = refusable(calls);
+  const sentUpdate = () => sentFields(sdk, clock.now(), retentionMs);
+  const conditionalWrite = createConditionalWriter(calls);
   // The server's clock minus this process's, from the latest read. It sets the cutoff for due rows. It is measured from
   // the start of the read, so a slow reply only makes a query too wide. A query that was too narrow would let the bound
   // pass rows that it never saw.
   let skewMs = 0;
-  const seen = (readTime: Timestamp, sentMs: number): number => {
+  const recordReadTime = (readTime: Timestamp, sentMs: number): number => {
     skewMs = readTime.toMillis() - sentMs;
     return readTime.toMillis();
   };
@@ -77,17 +84,18 @@ export function firestoreRelay(
         };
       }),
     writeStream: (ref, version, state, ids, { parked = [], isOver, isSkipped } = {}) =>
-      unlessRefused('write of a stream', async () => {
+      conditionalWrite('write of a stream', async () => {
         const batch = firestore.batch();
         const document = streams.doc(streamId(ref));
         if (version === undefined) batch.create(document, streamFields(sdk, ref, state));
-        else batch.update(document, streamFields(sdk, ref, state), at(sdk, version));
-        for (const id of ids) batch.update(rows.doc(id), { ...sent(), ...(isSkipped && { skipped: true }) });
+        else batch.update(document, streamFields(sdk, ref, state), versionPrecondition(sdk, version));
+        for (const id of ids)
+          batch.update(rows.doc(id), { ...sentUpdate(), ...(isSkipped && { skipped: true }) });
         for (const id of parked) batch.update(rows.doc(id), { pendingAt: sdk.FieldValue.delete() });
-        const watch = rows.doc(watchId(ref));
-        if (isOver) batch.delete(watch);
+        const parkedEntry = rows.doc(parkedEntryId(ref));
+        if (isOver) batch.delete(parkedEntry);
         else if (state.parkedMs !== undefined && state.owner === undefined)
-          batch.set(watch, watchFields(sdk, ref, state));
+          batch.set(parkedEntry, parkedEntryFields(sdk, ref, state));
         return (await batch.commit())[0];
       }),
     after: (ref, number, limit) =>
@@ -96,7 +104,7 @@ export function firestoreRelay(
           .where('place', '>', placeOf(ref, number))
           .where('place', '<', placesEnd(ref))
           .orderBy('place');
-        return (await getAtMost(query, limit)).map((document) => streamRowOf(document, ref));
+        return (await getWithLimit(query, limit)).map((document) => streamRowOf(document, ref));
       }),
     streamOf: (key) =>
       call('read of a counter', async () => {
@@ -108,9 +116,9 @@ export function firestoreRelay(
       call('read of the bound', async () => {
         const sentMs = clock.now();
         const snapshot = await bound.get();
-        seen(snapshot.readTime, sentMs);
-        const at: unknown = snapshot.get('at');
-        return isTimestamp(at) ? at.toMillis() : 0;
+        recordReadTime(snapshot.readTime, sentMs);
+        const boundTime: unknown = snapshot.get('at');
+        return isTimestamp(boundTime) ? boundTime.toMillis() : 0;
       }),
     raiseBound: (boundMs) =>
       call('write of the bound', () =>
@@ -132,11 +140,11 @@ export function firestoreRelay(
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
         const query = after === undefined ? due : due.startAfter(...cursorOf(sdk, after));
-        const { docs, readTime } = atMost(limit, await selectFields(query, ...PENDING_FIELDS).get());
+        const { docs, readTime } = limitResults(limit, await selectFields(query, ...PENDING_FIELDS).get());
         const last = docs.at(-1);
         return {
           rows: docs.map((document) => pendingRowOf(sdk, document, shard)),
-          readMs: seen(readTime, sentMs),
+          readMs: recordReadTime(readTime, sentMs),
           ...(docs.length === limit && last && { next: `${toVersion(last.get(path))}/${last.id}` }),
         };
       }),
@@ -147,10 +155,10 @@ export function firestoreRelay(
       }),
     look: (id) =>
       call('look at a row', async () => {
-        const [row] = await firestore.getAll(rows.doc(id), { fieldMask: [...LOOKED_FIELDS] });
+        const [row] = await firestore.getAll(rows.doc(id), { fieldMask: [...ROW_STATUS_FIELDS] });
         const data = row && dataOf(row);
         if (row === undefined || data?.['state'] !== 'pending') return undefined;
-        return { createdMs: createdMsOf(row), ...lookedOf(id, data, row.readTime.toMillis()) };
+        return { createdMs: createdMsOf(row), ...rowStatusOf(id, data, row.readTime.toMillis()) };
       }),
     async claim(id, owner, leaseMs, { fromWriter = false } = {}) {
       const snapshot = await call('read of a row', () => rows.doc(id).get());
@@ -164,15 +172,16 @@ export function firestoreRelay(
       const row = rowOfFields(id, data);
       const precondition = { lastUpdateTime: updateTime };
       // A rejection may hide our own applied write. Nobody can then publish the row until the lease expires.
-      const version = await unlessRefused('lease of a row', () =>
+      const version = await conditionalWrite('lease of a row', () =>
         rows.doc(id).update(leaseFields(sdk, { owner, leaseMs }), precondition),
       );
       if (version === undefined) return undefined;
       return { row, version, attempts: Number(data['attempts']), createdMs: createdMsOf(snapshot), nowMs };
     },
     async markSent(ids) {
-      const writer = (id: string) => unlessRefused('mark of a row', () => rows.doc(id).update(sent()));
-      await Promise.all(ids.map(writer));
+      const markOne = (id: string) =>
+        conditionalWrite('mark of a row', () => rows.doc(id).update(sentUpdate()));
+      await Promise.all(ids.map(markOne));
     },
     ...firestoreGroups(firestore, calls, rows, shards),
     ...firestoreFailures(firestore, call, rows, streams),
@@ -182,5 +191,5 @@ export function firestoreRelay(
 
 function cursorOf(sdk: FirestoreSdk, text: string): [Timestamp, string] {
   const slash = text.indexOf('/');
-  return [toTime(sdk, text.slice(0, slash)), text.slice(slash + 1)];
+  return [versionToTimestamp(sdk, text.slice(0, slash)), text.slice(slash + 1)];
 }

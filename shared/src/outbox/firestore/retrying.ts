@@ -27,7 +27,7 @@ export async function findRetrying(
     });
   const pending = await Promise.all(Array.from({ length: store.shards }, (_, shard) => streamsIn(shard)));
   const distinct = new Map(pending.flat().map((ref) => [streamId(ref), ref]));
-  const found = await Promise.all(
+  const retryingStreams = await Promise.all(
     [...distinct.values()].map(async (ref) => {
       const { state } = await store.readStream(ref);
       if (state === undefined || state.attempts === 0 || state.blocked !== undefined) return [];
@@ -36,9 +36,9 @@ export async function findRetrying(
       return next.map(({ place, topic }) => ({ ...ref, number: place.number, attempts, topic }));
     }),
   );
-  return found
+  return retryingStreams
     .flat()
-    .toSorted((one, other) => other.attempts - one.attempts)
+    .toSorted((a, b) => b.attempts - a.attempts)
     .slice(0, limit);
 }
 
@@ -64,6 +64,6 @@ export async function findRetryingRows(
   return pending
     .flat()
     .filter(({ attempts }) => attempts > 0)
-    .toSorted((one, other) => other.attempts - one.attempts)
+    .toSorted((a, b) => b.attempts - a.attempts)
     .slice(0, limit);
 }

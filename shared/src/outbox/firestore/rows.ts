@@ -11,8 +11,8 @@ import { TransientError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import type { PayloadRef } from '../../payload/payload-store.ts';
 import { isFullTopicName } from '../../publish/topic-name.ts';
-import type { LookedRow, PendingRow, StreamRow, StreamState, StreamWrite } from '../outbox-store.ts';
-import type { Place, Row, StreamRef } from '../rows.ts';
+import type { RowStatus, PendingRow, StreamRow, StreamState, StreamWrite } from '../outbox-store.ts';
+import type { StreamPosition, Row, StreamRef } from '../rows.ts';
 import { isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { shardOf } from '../../core/shards.ts';
@@ -23,17 +23,17 @@ import type { FirestoreSdk } from '../../firestore/copy.ts';
 const ROW_VERSION = 3;
 const STREAM_VERSION = 2;
 /** The digits of 2^53 - 1. Padding to this length makes strings sort in numeric order. */
-const DIGITS = 16;
+const NUMBER_DIGITS = 16;
 
 /** The ID of a stream's document, and the prefix of its rows' `place` values. */
 export const streamId = ({ key, epoch }: StreamRef): string => hashOf('stream', key, epoch);
 
 /** The ID of the document in the rows collection that stands in for a parked stream's rows. */
-export const watchId = (ref: StreamRef): string => `stream.${streamId(ref)}`;
+export const parkedEntryId = (ref: StreamRef): string => `stream.${streamId(ref)}`;
 
 /** The `place` value of a row. It keeps a stream's rows together in the index and spreads the streams out. */
 export const placeOf = (ref: StreamRef, number: number): string =>
-  `${streamId(ref)}.${String(number).padStart(DIGITS, '0')}`;
+  `${streamId(ref)}.${String(number).padStart(NUMBER_DIGITS, '0')}`;
 
 /** Beyond the last number of a stream. */
 export const placesEnd = (ref: StreamRef): string => `${streamId(ref)}.~`;
@@ -42,11 +42,11 @@ export const placesEnd = (ref: StreamRef): string => `${streamId(ref)}.~`;
 const SHARD_DIGITS = 3;
 const shardField = (shard: number): string => `s${String(shard).padStart(SHARD_DIGITS, '0')}`;
 /** Every relay queries shard 0, so operator tools can use it without knowing the shard count. */
-const FIRST = shardField(0);
+const FIRST_SHARD_FIELD = shardField(0);
 export const shardPath = (sdk: FirestoreSdk, shard: number): FieldPath =>
   new sdk.FieldPath('pendingAt', shardField(shard));
-const pendingIn = (name: string, shards: number, at: Timestamp | FieldValue): DocumentData => ({
-  [shardField(shardOf(name, shards))]: at,
+const pendingIn = (name: string, shards: number, time: Timestamp | FieldValue): DocumentData => ({
+  [shardField(shardOf(name, shards))]: time,
 });
 
 /** 0 means now, on the store's clock. */
@@ -55,13 +55,13 @@ const timeOf = (sdk: FirestoreSdk, milliseconds: number): Timestamp | FieldValue
 
 /** Makes a reopened row due immediately. */
 export const reopenedFields = (sdk: FirestoreSdk): DocumentData => ({
-  pendingAt: { [FIRST]: sdk.FieldValue.serverTimestamp() },
+  pendingAt: { [FIRST_SHARD_FIELD]: sdk.FieldValue.serverTimestamp() },
 });
 
 /**
  * Sets the due time of an unordered or unreadable row. It may move to another shard, because relays query all shards.
  */
-export const movedFields = (
+export const dueTimeFields = (
   sdk: FirestoreSdk,
   id: string,
   milliseconds: number,
@@ -80,7 +80,7 @@ export function newRowFields(
   { id, topic, message, place, payload, group }: Row,
   { count, index, lease, shards }: Readonly<{ count: number; index: number; lease: Lease; shards: number }>,
 ): DocumentData {
-  const isBehind = group !== undefined && index > 0;
+  const isGroupFollower = group !== undefined && index > 0;
   const shardName = place === undefined ? (group ?? id) : streamId(place);
   return {
     v: ROW_VERSION,
@@ -100,10 +100,10 @@ export function newRowFields(
     ...(place === undefined && {
       attempts: 0,
       nextTryAt: null,
-      ...leaseFields(sdk, isBehind ? undefined : lease),
+      ...leaseFields(sdk, isGroupFollower ? undefined : lease),
     }),
     createdAt: sdk.FieldValue.serverTimestamp(),
-    ...(!isBehind && { pendingAt: pendingIn(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
+    ...(!isGroupFollower && { pendingAt: pendingIn(shardName, shards, sdk.FieldValue.serverTimestamp()) }),
   };
 }
 
@@ -122,12 +122,12 @@ export const sentFields = (sdk: FirestoreSdk, nowMs: number, retentionMs: number
 
 export function rowOfFields(id: string, data: DocumentData): Row {
   const { v, state, topic, message, group } = data;
-  if (v !== ROW_VERSION) throw unreadable(id, describeVersion(v, ROW_VERSION));
-  const isWhole = typeof topic === 'string' && isFullTopicName(topic) && message instanceof Uint8Array;
-  const isKnown = state === 'pending' || state === 'sent' || state === 'failed';
-  const isGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
-  if (!isWhole || !isKnown || !isGroup)
-    throw unreadable(id, `its topic, message, group or state (${String(state)}) is invalid`);
+  if (v !== ROW_VERSION) throw unreadableRowError(id, describeVersion(v, ROW_VERSION));
+  const hasValidFields = typeof topic === 'string' && isFullTopicName(topic) && message instanceof Uint8Array;
+  const hasKnownState = state === 'pending' || state === 'sent' || state === 'failed';
+  const hasValidGroup = group === undefined || (typeof group === 'string' && id.startsWith(`${group}.`));
+  if (!hasValidFields || !hasKnownState || !hasValidGroup)
+    throw unreadableRowError(id, `its topic, message, group or state (${String(state)}) is invalid`);
   const place = placeOfFields(id, data);
   const payload = payloadOf(data);
   return {
@@ -156,11 +156,11 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
   };
   try {
     const row = rowOfFields(id, dataOf(document));
-    if (row.place === undefined) throw unreadable(id, 'it has no sequence key');
+    if (row.place === undefined) throw unreadableRowError(id, 'it has no sequence key');
     return { ...row, place: row.place, ...rest };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
-    const number = Number(String(document.get('place')).slice(-DIGITS));
+    const number = Number(String(document.get('place')).slice(-NUMBER_DIGITS));
     const place = { ...ref, number: Number.isSafeInteger(number) ? number : 0, after: 0 };
     return { id, topic: '', message: new Uint8Array(0), place, ...rest, problem: error };
   }
@@ -168,8 +168,8 @@ export function streamRowOf(document: QueryDocumentSnapshot, ref: StreamRef): St
 
 /** The row's commit time, or the read time if the field is missing. */
 export function createdMsOf(document: DocumentSnapshot): number {
-  const at: unknown = document.get('createdAt');
-  return isTimestamp(at) ? at.toMillis() : document.readTime.toMillis();
+  const time: unknown = document.get('createdAt');
+  return isTimestamp(time) ? time.toMillis() : document.readTime.toMillis();
 }
 
 /** The fields that a pass reads. They exclude the message. */
@@ -193,14 +193,14 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
   const data = dataOf(document);
   const dueMs = (document.get(shardPath(sdk, shard)) as Timestamp).toMillis();
   const version = toVersion(document.updateTime);
-  const base = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: freeMsOf(data) };
+  const base = { id, version, createdMs: createdMsOf(document), dueMs, freeMs: leasableAtMsOf(data) };
   try {
     const { v, state, key, epoch } = data;
     const isStream = state === 'stream' && typeof key === 'string' && typeof epoch === 'string';
     const place = isStream ? undefined : placeOfFields(id, data);
     // An ordered row is validated when its stream is drained.
     if (place !== undefined) return { ...base, place };
-    if (v !== ROW_VERSION) throw unreadable(id, describeVersion(v, ROW_VERSION));
+    if (v !== ROW_VERSION) throw unreadableRowError(id, describeVersion(v, ROW_VERSION));
     return { ...base, ...(isStream && { stream: { key, epoch } }) };
   } catch (error) {
     if (!(error instanceof TransientError)) throw error;
@@ -208,11 +208,11 @@ export function pendingRowOf(sdk: FirestoreSdk, document: QueryDocumentSnapshot,
   }
 }
 
-function placeOfFields(id: string, { key, epoch, number, after }: DocumentData): Place | undefined {
+function placeOfFields(id: string, { key, epoch, number, after }: DocumentData): StreamPosition | undefined {
   if (key === undefined) return undefined;
-  const isWhole = typeof key === 'string' && typeof epoch === 'string';
-  if (!isWhole || !Number.isSafeInteger(number) || !Number.isSafeInteger(after))
-    throw unreadable(id, 'its key, epoch, number or after field is missing or has the wrong type');
+  const hasValidFields = typeof key === 'string' && typeof epoch === 'string';
+  if (!hasValidFields || !Number.isSafeInteger(number) || !Number.isSafeInteger(after))
+    throw unreadableRowError(id, 'its key, epoch, number or after field is missing or has the wrong type');
   return { key, epoch, number, after };
 }
 
@@ -234,7 +234,7 @@ export function streamFields(sdk: FirestoreSdk, { key, epoch }: StreamRef, state
 }
 
 /** The document that stands in for a parked stream's rows. Passes do not find it while the stream is blocked. */
-export function watchFields(
+export function parkedEntryFields(
   sdk: FirestoreSdk,
   ref: StreamRef,
   { parkedMs = 0, nextTryMs, blocked }: StreamWrite,
@@ -245,15 +245,15 @@ export function watchFields(
     key: ref.key,
     epoch: ref.epoch,
     createdAt: timestampAt(sdk, parkedMs),
-    ...(blocked === undefined && { pendingAt: { [FIRST]: timeOf(sdk, nextTryMs) } }),
+    ...(blocked === undefined && { pendingAt: { [FIRST_SHARD_FIELD]: timeOf(sdk, nextTryMs) } }),
   };
 }
 
 export function streamStateOf(id: string, data: DocumentData): StreamState {
   const { v, sent, attempts, blocked, parkedAt } = data;
-  if (v !== STREAM_VERSION) throw unreadable(id, describeVersion(v, STREAM_VERSION));
-  const isWhole = Number.isSafeInteger(sent) && Number.isSafeInteger(attempts);
-  if (!isWhole || blocked === undefined) throw unreadable(id, 'it is not a valid stream');
+  if (v !== STREAM_VERSION) throw unreadableRowError(id, describeVersion(v, STREAM_VERSION));
+  const hasValidFields = Number.isSafeInteger(sent) && Number.isSafeInteger(attempts);
+  if (!hasValidFields || blocked === undefined) throw unreadableRowError(id, 'it is not a valid stream');
   const { owner, untilMs } = leaseOf(data);
   const parkedMs = isTimestamp(parkedAt) ? parkedAt.toMillis() : undefined;
   const rest = { nextTryMs: nextTryOf(data), blocked: blocked ?? undefined, parkedMs };
@@ -270,8 +270,8 @@ export function leaseOf({ owner, leasedAt, leaseMs }: DocumentData): Pick<Stream
 export const isWritersLease = ({ createdAt, leasedAt }: DocumentData): boolean =>
   isTimestamp(createdAt) && isTimestamp(leasedAt) && leasedAt.isEqual(createdAt);
 
-/** The fields that `lookedOf` and `createdMsOf` need. They exclude the message. */
-export const LOOKED_FIELDS = [
+/** The fields that `rowStatusOf` and `createdMsOf` need. They exclude the message. */
+export const ROW_STATUS_FIELDS = [
   'state',
   'pendingAt',
   'createdAt',
@@ -285,7 +285,7 @@ export const LOOKED_FIELDS = [
 ] as const;
 
 /** Throws TransientError for a row whose place cannot be used. */
-export function lookedOf(id: string, data: DocumentData, nowMs: number): Omit<LookedRow, 'createdMs'> {
+export function rowStatusOf(id: string, data: DocumentData, nowMs: number): Omit<RowStatus, 'createdMs'> {
   const place = placeOfFields(id, data);
   return {
     nowMs,
@@ -299,7 +299,8 @@ export const nextTryOf = ({ nextTryAt }: DocumentData): number =>
   isTimestamp(nextTryAt) ? nextTryAt.toMillis() : 0;
 
 /** The earliest time at which the row may be leased. */
-export const freeMsOf = (data: DocumentData): number => Math.max(leaseOf(data).untilMs, nextTryOf(data));
+export const leasableAtMsOf = (data: DocumentData): number =>
+  Math.max(leaseOf(data).untilMs, nextTryOf(data));
 
-const unreadable = (id: string, text: string): TransientError =>
+const unreadableRowError = (id: string, text: string): TransientError =>
   new TransientError('UNREADABLE_ROW', `Cannot read outbox document ${id}: ${text.replace(/\.$/, '')}.`);

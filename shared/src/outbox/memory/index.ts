@@ -3,12 +3,19 @@
  * with the same transaction object, reads must precede writes, and a write at an outdated version is rejected.
  */
 import { type Clock, sleep, systemClock } from '../../core/clock.ts';
-import { refused, storeUnavailable, TransientError } from '../../core/errors.ts';
+import { optionError, storeUnavailable, TransientError } from '../../core/errors.ts';
 import { memoryRelayStore } from './relay.ts';
-import { type Document, freshRows, type MemoryRow, memoryTable, type Network, type Table } from './table.ts';
+import {
+  type Document,
+  newMemoryRows,
+  type MemoryRow,
+  memoryTable,
+  type Network,
+  type Table,
+} from './table.ts';
 import type { CounterHead, OutboxStore } from '../outbox-store.ts';
-import { anything, callable, checkOptions, clock as aClock, whole } from '../../core/options.ts';
-import { SHARDS, someShards } from '../../core/shards.ts';
+import { anything, callable, checkOptions, clock as aClock, integer } from '../../core/options.ts';
+import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 
 /** A transaction of `memoryOutbox`. It stores values by ID instead of documents. */
 export type MemoryOutboxTransaction = Readonly<{
@@ -46,10 +53,10 @@ export type MemoryOutboxOptions = Readonly<{
   shards?: number;
 }>;
 
-type Internals = { reads: Map<string, number>; writes: Map<string, unknown> };
+type TransactionState = { reads: Map<string, number>; writes: Map<string, unknown> };
 
 /** Firestore's client pauses for about as long before it tries a transaction again. */
-const PAUSE_MS = 1_000;
+const RETRY_BACKOFF_MS = 1_000;
 /** The same limit as in Firestore, so that tests find oversized messages. */
 const MAX_MESSAGE_BYTES = 1_040_000;
 /** The project of topics that are named by ID. */
@@ -67,31 +74,31 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
   checkOptions<MemoryOutboxOptions>(options, {
     clock: aClock,
     network: callable,
-    maxAttempts: whole(1),
+    maxAttempts: integer(1),
     stamp: callable,
     table: anything,
-    shards: someShards,
+    shards: shardCount,
   });
   const { clock = systemClock(), network = (_request, send) => send(), maxAttempts = 5 } = options;
-  const { stamp = () => clock.now(), table = memoryTable(), shards = SHARDS } = options;
-  const internals = new WeakMap<MemoryOutboxTransaction, Internals>();
+  const { stamp = () => clock.now(), table = memoryTable(), shards = DEFAULT_SHARDS } = options;
+  const transactionStates = new WeakMap<MemoryOutboxTransaction, TransactionState>();
 
-  const readIn = ({ reads, writes }: Internals, name: string): Promise<Document | undefined> => {
+  const readIn = ({ reads, writes }: TransactionState, name: string): Promise<Document | undefined> => {
     if (writes.size > 0) throw new Error('A transaction must do all its reads before its first write.');
     return network('get', async () => {
-      const found = table.get(name);
-      reads.set(name, found?.version ?? 0);
-      return found;
+      const stored = table.get(name);
+      reads.set(name, stored?.version ?? 0);
+      return stored;
     });
   };
-  const of = (transaction: MemoryOutboxTransaction): Internals => {
-    const found = internals.get(transaction);
-    if (found === undefined)
-      throw refused('transaction', transaction, "a transaction from this store's transact()");
-    return found;
+  const stateOf = (transaction: MemoryOutboxTransaction): TransactionState => {
+    const stored = transactionStates.get(transaction);
+    if (stored === undefined)
+      throw optionError('transaction', transaction, "a transaction from this store's transact()");
+    return stored;
   };
   /** Synchronous, so nothing can run between the checks and the writes. */
-  const commit = ({ reads, writes }: Internals): boolean => {
+  const commit = ({ reads, writes }: TransactionState): boolean => {
     for (const [name, version] of reads) if ((table.get(name)?.version ?? 0) !== version) return false;
     for (const [name, value] of writes) table.put(name, value);
     return true;
@@ -104,9 +111,9 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
     peek: (id) => table.get(`own/${id}`)?.value,
     rows: () => table.rows(),
     async readSlot(transaction, firstRow, key) {
-      const inner = of(transaction);
-      const row = (await readIn(inner, `row/${firstRow}`))?.value as MemoryRow | undefined;
-      const head = key === undefined ? undefined : await readIn(inner, `counter/${key}`);
+      const txState = stateOf(transaction);
+      const row = (await readIn(txState, `row/${firstRow}`))?.value as MemoryRow | undefined;
+      const head = key === undefined ? undefined : await readIn(txState, `counter/${key}`);
       return {
         ...(row !== undefined && {
           committed: { count: row.count, ...(row.row.place !== undefined && { place: row.row.place }) },
@@ -115,36 +122,37 @@ export function memoryOutbox(options: MemoryOutboxOptions = {}): MemoryOutbox {
       };
     },
     writeSlot(transaction, { rows, head, lease }) {
-      const { writes } = of(transaction);
+      const { writes } = stateOf(transaction);
       const nowMs = stamp();
-      const held = lease && { owner: lease.owner, untilMs: clock.now() + lease.leaseMs };
-      for (const fresh of freshRows(rows, nowMs, held)) writes.set(`row/${fresh.row.id}`, fresh);
+      const writerLease = lease && { owner: lease.owner, untilMs: clock.now() + lease.leaseMs };
+      for (const newRow of newMemoryRows(rows, nowMs, writerLease))
+        writes.set(`row/${newRow.row.id}`, newRow);
       if (head === undefined) return;
       const { key, epoch, next, outboxed } = head;
       writes.set(`counter/${key}`, { epoch, next, outboxed });
     },
     async transact(work) {
-      let inner: Internals = { reads: new Map(), writes: new Map() };
+      let txState: TransactionState = { reads: new Map(), writes: new Map() };
       const transaction: MemoryOutboxTransaction = {
-        get: async (id) => structuredClone((await readIn(inner, `own/${id}`))?.value),
-        set: (id, value) => void inner.writes.set(`own/${id}`, value),
+        get: async (id) => structuredClone((await readIn(txState, `own/${id}`))?.value),
+        set: (id, value) => void txState.writes.set(`own/${id}`, value),
       };
       for (let attempt = 1; ; attempt += 1) {
-        inner = { reads: new Map(), writes: new Map() };
-        internals.set(transaction, inner);
+        txState = { reads: new Map(), writes: new Map() };
+        transactionStates.set(transaction, txState);
         let failure: unknown = new TransientError(
           'TRANSACTION_CONTENTION',
           'The transaction conflicted with other writers on every attempt.',
         );
         const result = await work(transaction);
         try {
-          const mine = inner;
-          if (await network('commit', async () => commit(mine))) return result;
+          const attemptState = txState;
+          if (await network('commit', async () => commit(attemptState))) return result;
         } catch (error) {
           failure = error instanceof TransientError ? error : storeUnavailable('The commit failed.', error);
         }
         if (attempt >= maxAttempts) throw failure;
-        await sleep(clock, PAUSE_MS);
+        await sleep(clock, RETRY_BACKOFF_MS);
       }
     },
   };

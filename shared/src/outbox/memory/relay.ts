@@ -1,6 +1,6 @@
 /** The relay's reads and writes for the in-memory outbox. */
 import type { Clock } from '../../core/clock.ts';
-import type { MemoryRow, MemoryWatch, Network, Table } from './table.ts';
+import type { MemoryRow, ParkedStreamEntry, Network, Table } from './table.ts';
 
 import type {
   CounterHead,
@@ -13,35 +13,39 @@ import type {
 import type { StreamRef } from '../rows.ts';
 import { shardOf } from '../../core/shards.ts';
 
-const STREAM = 'stream/';
-const WATCH = 'watch/';
-const BOUND = 'bound';
+const STREAM_PREFIX = 'stream/';
+const PARKED_PREFIX = 'watch/';
+const BOUND_KEY = 'bound';
 
 export function memoryRelayStore(table: Table, clock: Clock, network: Network, shards: number): RelayStore {
   const keyOf = ({ key, epoch }: StreamRef): string => JSON.stringify([key, epoch]);
-  const nameOf = (ref: StreamRef): string => STREAM + keyOf(ref);
+  const nameOf = (ref: StreamRef): string => STREAM_PREFIX + keyOf(ref);
   const rowOf = (id: string): MemoryRow | undefined => table.get(`row/${id}`)?.value as MemoryRow | undefined;
-  const change = (id: string, fields: Partial<MemoryRow>): void => {
+  const updateRow = (id: string, fields: Partial<MemoryRow>): void => {
     const row = rowOf(id);
     if (row !== undefined) table.put(`row/${id}`, { ...row, ...fields });
   };
   const sent = (ids: readonly string[]): void => {
-    for (const id of ids) change(id, { state: 'sent', owner: undefined, dueMs: undefined });
+    for (const id of ids) updateRow(id, { state: 'sent', owner: undefined, dueMs: undefined });
   };
   const now = (): number => clock.now();
   const versionOf = (name: string): string | undefined => {
     const found = table.get(name);
     return found === undefined ? undefined : String(found.version);
   };
-  const select = (ref: StreamRef, { parkedMs, nextTryMs, blocked, owner }: StreamWrite): void => {
+  const updateParkedEntry = (ref: StreamRef, { parkedMs, nextTryMs, blocked, owner }: StreamWrite): void => {
     if (parkedMs === undefined || owner !== undefined) return;
-    if (blocked !== undefined) return table.remove(WATCH + keyOf(ref));
-    const watch: MemoryWatch = { ref, createdMs: parkedMs, dueMs: nextTryMs === 0 ? now() : nextTryMs };
-    table.put(WATCH + keyOf(ref), watch);
+    if (blocked !== undefined) return table.remove(PARKED_PREFIX + keyOf(ref));
+    const parkedEntry: ParkedStreamEntry = {
+      ref,
+      createdMs: parkedMs,
+      dueMs: nextTryMs === 0 ? now() : nextTryMs,
+    };
+    table.put(PARKED_PREFIX + keyOf(ref), parkedEntry);
   };
   const shardOfRow = ({ row: { place, group, id } }: MemoryRow): number =>
     shardOf(place === undefined ? (group ?? id) : keyOf(place), shards);
-  const freeMsOf = ({ owner, untilMs, nextTryMs }: MemoryRow): number =>
+  const leasableAtMsOf = ({ owner, untilMs, nextTryMs }: MemoryRow): number =>
     Math.max(owner === undefined ? 0 : untilMs, nextTryMs);
   const pendingIn = (shard: number): PendingRow[] => [
     ...table
@@ -51,18 +55,18 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         const { createdMs, dueMs } = row;
         if (dueMs === undefined) return [];
         const { id, place } = row.row;
-        const freeMs = place === undefined ? freeMsOf(row) : 0;
+        const freeMs = place === undefined ? leasableAtMsOf(row) : 0;
         const version = versionOf(`row/${id}`) ?? '';
         return [{ id, version, createdMs, dueMs, freeMs, ...(place !== undefined && { place }) }];
       }),
-    ...table.named(WATCH).flatMap(({ name, value }): PendingRow[] => {
-      const { ref, ...times } = value as MemoryWatch;
+    ...table.named(PARKED_PREFIX).flatMap(({ name, value }): PendingRow[] => {
+      const { ref, ...times } = value as ParkedStreamEntry;
       // As in Firestore, parked streams are in shard 0, which every relay queries.
       if (shard !== 0) return [];
       return [{ id: name, version: versionOf(name) ?? '', ...times, freeMs: 0, stream: ref }];
     }),
   ];
-  const ofGroup = (prefix: string): MemoryRow[] =>
+  const rowsWithPrefix = (prefix: string): MemoryRow[] =>
     table
       .rows()
       .filter(({ row }) => row.id.startsWith(prefix))
@@ -76,15 +80,15 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         return { state, version: versionOf(nameOf(ref)), nowMs: now() };
       }),
     writeStream: (ref, version, write, ids, { parked = [], isOver, isSkipped } = {}) =>
-      network(nameOfWrite(write.owner, ids, parked, isOver), async () => {
+      network(requestNameOf(write.owner, ids, parked, isOver), async () => {
         const { leaseMs, ...state } = write;
         if (versionOf(nameOf(ref)) !== version) return undefined;
         if ([...ids, ...parked].some((id) => rowOf(id) === undefined)) return undefined;
         sent(ids);
-        if (isSkipped) for (const id of ids) change(id, { isSkipped });
-        for (const id of parked) change(id, { dueMs: undefined });
-        if (isOver) table.remove(WATCH + keyOf(ref));
-        else select(ref, write);
+        if (isSkipped) for (const id of ids) updateRow(id, { isSkipped });
+        for (const id of parked) updateRow(id, { dueMs: undefined });
+        if (isOver) table.remove(PARKED_PREFIX + keyOf(ref));
+        else updateParkedEntry(ref, write);
         const untilMs = state.owner === undefined ? 0 : now() + leaseMs;
         return String(table.put(nameOf(ref), { ...state, untilMs }));
       }),
@@ -107,10 +111,10 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
         const head = table.get(`counter/${key}`)?.value as CounterHead | undefined;
         return head === undefined ? undefined : { key, epoch: head.epoch };
       }),
-    bound: () => network('bound', async () => Number(table.get(BOUND)?.value ?? 0)),
+    bound: () => network('bound', async () => Number(table.get(BOUND_KEY)?.value ?? 0)),
     raiseBound: (boundMs) =>
       network('raise', async () => {
-        if (boundMs > Number(table.get(BOUND)?.value ?? 0)) table.put(BOUND, boundMs);
+        if (boundMs > Number(table.get(BOUND_KEY)?.value ?? 0)) table.put(BOUND_KEY, boundMs);
       }),
     pending: (shard, fromMs, after, limit) =>
       network('pending', async () => {
@@ -126,13 +130,14 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       }),
     defer: ({ id, version }, untilMs) =>
       network('defer', async () => {
-        if (versionOf(`row/${id}`) === version) change(id, { dueMs: untilMs });
+        if (versionOf(`row/${id}`) === version) updateRow(id, { dueMs: untilMs });
       }),
     countBlocked: () =>
       network(
         'blocked',
         async () =>
-          table.named(STREAM).filter(({ value }) => (value as StreamState).blocked !== undefined).length,
+          table.named(STREAM_PREFIX).filter(({ value }) => (value as StreamState).blocked !== undefined)
+            .length,
       ),
     look: (id) =>
       network('look', async () => {
@@ -170,24 +175,35 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
       network('remove', async () => {
         for (const id of ids) table.remove(`row/${id}`);
       }),
-    reschedule: (id, version, how, { removed, next } = { removed: [], next: id }) =>
+    reschedule: (id, version, update, { removed, next } = { removed: [], next: id }) =>
       network('reschedule', async () => {
         if (version !== undefined && versionOf(`row/${id}`) !== version) return;
         if (rowOf(next) === undefined) return;
-        for (const gone of removed) table.remove(`row/${gone}`);
-        const free = { owner: undefined, untilMs: 0 };
-        if ('code' in how) change(next, { ...free, state: 'failed', dueMs: undefined, failure: how });
-        else change(next, { ...free, ...how, dueMs: how.nextTryMs === 0 ? now() : how.nextTryMs });
+        for (const removedId of removed) table.remove(`row/${removedId}`);
+        const unleased = { owner: undefined, untilMs: 0 };
+        if ('code' in update)
+          updateRow(next, { ...unleased, state: 'failed', dueMs: undefined, failure: update });
+        else
+          updateRow(next, {
+            ...unleased,
+            ...update,
+            dueMs: update.nextTryMs === 0 ? now() : update.nextTryMs,
+          });
       }),
     first: (prefix) =>
       network('first', async () => {
-        const [row] = ofGroup(prefix);
+        const [row] = rowsWithPrefix(prefix);
         if (row === undefined) return undefined;
-        return { id: row.row.id, isFailed: row.state === 'failed', freeMs: freeMsOf(row), nowMs: now() };
+        return {
+          id: row.row.id,
+          isFailed: row.state === 'failed',
+          freeMs: leasableAtMsOf(row),
+          nowMs: now(),
+        };
       }),
     behind: (group, id, limit) =>
       network('behind', async () =>
-        ofGroup(`${group}.`)
+        rowsWithPrefix(`${group}.`)
           .map(({ row }) => row)
           .filter((row) => row.id > id)
           .slice(0, limit),
@@ -195,10 +211,10 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
     listFailures: (limit) =>
       network('listFailures', async () => ({
         streams: table
-          .named(STREAM)
+          .named(STREAM_PREFIX)
           .flatMap(({ name, value }) => {
             const { blocked, sent: last } = value as StreamState;
-            const [key = '', epoch = ''] = JSON.parse(name.slice(STREAM.length)) as string[];
+            const [key = '', epoch = ''] = JSON.parse(name.slice(STREAM_PREFIX.length)) as string[];
             return blocked === undefined ? [] : [{ ref: { key, epoch }, blocked, sent: last }];
           })
           .slice(0, limit),
@@ -217,7 +233,7 @@ export function memoryRelayStore(table: Table, clock: Clock, network: Network, s
   };
 }
 
-function nameOfWrite(
+function requestNameOf(
   owner: string | undefined,
   ids: readonly string[],
   parked: readonly string[],

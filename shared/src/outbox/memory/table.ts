@@ -23,7 +23,7 @@ export type MemoryRow = Readonly<{
 }>;
 
 /** Stands in for the rows of a parked stream. */
-export type MemoryWatch = Readonly<{ ref: StreamRef; createdMs: number; dueMs: number }>;
+export type ParkedStreamEntry = Readonly<{ ref: StreamRef; createdMs: number; dueMs: number }>;
 
 export type Document = Readonly<{ value: unknown; version: number }>;
 
@@ -54,22 +54,22 @@ export function memoryTable(): Table {
 }
 
 /** Returns newly committed rows. In a group, only the first row is due. */
-export function freshRows(
+export function newMemoryRows(
   rows: readonly Row[],
   nowMs: number,
   lease: Readonly<{ owner: string; untilMs: number }> | undefined,
 ): readonly MemoryRow[] {
   return rows.map((row, index): MemoryRow => {
-    const isBehind = row.group !== undefined && index > 0;
+    const isGroupFollower = row.group !== undefined && index > 0;
     return {
       row,
       count: rows.length,
       state: 'pending',
       createdMs: nowMs,
-      dueMs: isBehind ? undefined : nowMs,
-      owner: isBehind ? undefined : lease?.owner,
-      untilMs: isBehind ? 0 : (lease?.untilMs ?? 0),
-      isWriters: !isBehind && lease !== undefined,
+      dueMs: isGroupFollower ? undefined : nowMs,
+      owner: isGroupFollower ? undefined : lease?.owner,
+      untilMs: isGroupFollower ? 0 : (lease?.untilMs ?? 0),
+      isWriters: !isGroupFollower && lease !== undefined,
       attempts: 0,
       nextTryMs: 0,
     };

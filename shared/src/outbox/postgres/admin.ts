@@ -1,6 +1,6 @@
 /** The outbox for operator tools. Unlike `postgresOutbox`, it never deletes expired rows: it does not know the retention. */
 import { systemClock } from '../../core/clock.ts';
-import { SHARDS } from '../../core/shards.ts';
+import { DEFAULT_SHARDS } from '../../core/shards.ts';
 import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import { openSchema } from '../../postgres/schema.ts';
@@ -14,18 +14,18 @@ type OutboxAdmin = RelayStore & Required<Pick<RelayStore, 'listRetrying' | 'list
 
 export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxAdmin {
   const spec = { schema, table: OUTBOX_TABLES.table, oldest: 1, current: OUTBOX_VERSION };
-  const s = quote(schema);
+  const quotedSchema = quote(schema);
   const tables = openSchema(pool, systemClock(), CALL_TIMEOUT_MS, spec);
   return {
-    ...postgresRelay(s, tables, SHARDS),
+    ...postgresRelay(quotedSchema, tables, DEFAULT_SHARDS),
     async listRetrying(limit) {
       // `attempts` has no index, so the search starts from the indexes of pending rows and parked streams.
       const text = `select json_build_object('key', t.key, 'epoch', t.epoch, 'number', r.number,
           'attempts', t.attempts, 'topic', r.topic)::text as answer
-        from (select key, epoch from ${s}.outbox_row where due_ms is not null
-          union select key, epoch from ${s}.outbox_stream where watch_due_ms is not null) pending
-        join ${s}.outbox_stream t using (key, epoch)
-        cross join lateral (select number, topic from ${s}.outbox_row
+        from (select key, epoch from ${quotedSchema}.outbox_row where due_ms is not null
+          union select key, epoch from ${quotedSchema}.outbox_stream where watch_due_ms is not null) pending
+        join ${quotedSchema}.outbox_stream t using (key, epoch)
+        cross join lateral (select number, topic from ${quotedSchema}.outbox_row
           where key = t.key and epoch = t.epoch and number > t.sent order by number limit 1) r
         where t.attempts > 0 and t.blocked is null order by t.attempts desc, t.key limit $1`;
       const rows = await tables.query('streams', text, [limit]);
@@ -33,7 +33,7 @@ export function postgresOutboxAdmin(pool: PostgresPool, schema: string): OutboxA
     },
     async listRetryingRows(limit) {
       const text = `select json_build_object('id', id, 'attempts', attempts, 'topic', topic)::text as answer
-        from ${s}.outbox_row where due_ms is not null and attempts > 0 order by attempts desc, id limit $1`;
+        from ${quotedSchema}.outbox_row where due_ms is not null and attempts > 0 order by attempts desc, id limit $1`;
       const rows = await tables.query('rows', text, [limit]);
       return rows.map((row) => jsonOf<RetryingRow>(row, 'answer'));
     },

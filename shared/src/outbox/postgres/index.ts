@@ -15,7 +15,7 @@ import { checkIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
-import { SHARDS, someShards } from '../../core/shards.ts';
+import { DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import type { OutboxStore } from '../outbox-store.ts';
 import { postgresRelay } from './relay.ts';
 import { MAX_MESSAGE_BYTES } from './sql-writer.ts';
@@ -59,7 +59,7 @@ export type PostgresOutbox = OutboxStore<PostgresTransaction> &
     tidy(): Promise<number>;
   }>;
 
-const LIMIT_MS = 5_000;
+const DEFAULT_CALL_TIMEOUT_MS = 5_000;
 
 /**
  * Creates or upgrades the outbox tables. Several processes may call it at once. Rejects with `STORE_UNAVAILABLE` if the
@@ -88,21 +88,22 @@ export function postgresOutbox(
   checkOptions<PostgresOutboxOptions>(options, {
     projectId: required(text),
     schema: checkIdentifier,
-    shards: someShards,
+    shards: shardCount,
     retention: duration,
     callTimeout: duration,
     clock: aClock,
     log: aLog,
   });
   const { defaultSchema, table } = OUTBOX_TABLES;
-  const { projectId, schema = defaultSchema, retention = '8d', shards = SHARDS } = options;
+  const { projectId, schema = defaultSchema, retention = '8d', shards = DEFAULT_SHARDS } = options;
   const { clock = systemClock(), log = consoleLog() } = options;
   const retentionMs = toMilliseconds(retention, 'retention');
-  const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
-  const s = quote(schema);
+  const limitMs =
+    options.callTimeout === undefined ? DEFAULT_CALL_TIMEOUT_MS : toMilliseconds(options.callTimeout);
+  const quotedSchema = quote(schema);
   const tables = openSchema(pool, clock, limitMs, { schema, table, oldest: 1, current: OUTBOX_VERSION });
-  const relayStore = postgresRelay(s, tables, shards);
-  const deleteExpired = `with x as (delete from ${s}.outbox_row where id = any (array(select id from ${s}.outbox_row
+  const relayStore = postgresRelay(quotedSchema, tables, shards);
+  const deleteExpired = `with x as (delete from ${quotedSchema}.outbox_row where id = any (array(select id from ${quotedSchema}.outbox_row
       where sent_ms < floor(extract(epoch from statement_timestamp()) * 1000)::bigint - ${Math.ceil(retentionMs)}
       order by sent_ms limit $1 for update skip locked)) returning 1) select count(*)::text as answer from x`;
   const cleanup = expiryCleanup({

@@ -8,30 +8,33 @@
 import { FIXED_PATH } from './sql-writer.ts';
 
 /** Writers have no right to delete. A scan of the table would make serializable writers conflict with each other. */
-const discardFunction = (s: string): string => `
-create function ${s}.outbox_discard() returns trigger language plpgsql volatile security definer ${FIXED_PATH}
+const discardFunction = (schema: string): string => `
+create function ${schema}.outbox_discard() returns trigger language plpgsql volatile security definer ${FIXED_PATH}
 set enable_seqscan = off as $$
 begin
-  delete from ${s}.outbox where ctid = new.ctid;
+  delete from ${schema}.outbox where ctid = new.ctid;
   return null;
 end $$`;
 
 /** The relation `outbox` may be the application's own, or other objects may depend on the view. Neither fails the migration. */
-const replaceView = (s: string): string => `
+const replaceView = (schema: string): string => `
 do $$ begin
   if not exists (select from pg_trigger
-    where tgrelid = to_regclass('${s}.outbox') and tgfoid = to_regproc('${s}.outbox_insert')) then
+    where tgrelid = to_regclass('${schema}.outbox') and tgfoid = to_regproc('${schema}.outbox_insert')) then
     return;
   end if;
-  drop view ${s}.outbox;
-  create unlogged table ${s}.outbox (id text default gen_random_uuid()::text, aggregate_type text, aggregate_id text,
+  drop view ${schema}.outbox;
+  create unlogged table ${schema}.outbox (id text default gen_random_uuid()::text, aggregate_type text, aggregate_id text,
     type text, payload json);
-  create trigger outbox_insert before insert on ${s}.outbox for each row execute function ${s}.outbox_insert();
-  create trigger outbox_discard after insert on ${s}.outbox for each row execute function ${s}.outbox_discard();
-  alter table ${s}.outbox enable always trigger outbox_insert, enable always trigger outbox_discard;
-  grant select, insert on ${s}.outbox to public;
+  create trigger outbox_insert before insert on ${schema}.outbox for each row execute function ${schema}.outbox_insert();
+  create trigger outbox_discard after insert on ${schema}.outbox for each row execute function ${schema}.outbox_discard();
+  alter table ${schema}.outbox enable always trigger outbox_insert, enable always trigger outbox_discard;
+  grant select, insert on ${schema}.outbox to public;
 exception when dependent_objects_still_exist then
-  raise warning 'Other objects depend on the view ${s}.outbox, so it was kept. In replica mode, call outbox_send instead.';
+  raise warning 'Other objects depend on the view ${schema}.outbox, so it was kept. In replica mode, call outbox_send instead.';
 end $$`;
 
-export const insertTable = (s: string): readonly string[] => [discardFunction(s), replaceView(s)];
+export const insertTableStatements = (schema: string): readonly string[] => [
+  discardFunction(schema),
+  replaceView(schema),
+];

@@ -17,14 +17,14 @@ const MAX_KEYS = `current_setting('max_locks_per_transaction')::bigint * (curren
 const ID_SHARE = 1 / 8;
 
 /** Locks `$1`, unless it is null or the transaction has the ID `$3`. Prisma cannot read the `void` that the lock returns. */
-const LOCK = `select case when $3::text is distinct from ${TRANSACTION_ID}
+const LOCK_SQL = `select case when $3::text is distinct from ${TRANSACTION_ID}
     then pg_advisory_xact_lock(hashtextextended($1::text, 1))::text end as locked,
     ${TRANSACTION_ID} as id, (${MAX_KEYS})::text as max
   where ${inSameTransaction('$2')}`;
 
 export type Lock = Readonly<{ kind: 'keys' | 'ids'; name: string }>;
 
-type Locked = Readonly<{ transactionId: string; maxKeys: number; keys: Set<string>; ids: Set<string> }>;
+type HeldLocks = Readonly<{ transactionId: string; maxKeys: number; keys: Set<string>; ids: Set<string> }>;
 
 /** `run` sends a statement in the transaction and returns its row. */
 type Request = Readonly<{
@@ -38,11 +38,12 @@ type Request = Readonly<{
  * one key too many. `owner` is the client, which may have begun another transaction since the last call.
  */
 export function transactionLocks(): (owner: object, request: Request) => Promise<string> {
-  const byOwner = new WeakMap<object, Locked>();
+  const byOwner = new WeakMap<object, HeldLocks>();
   return async (owner, { lock, transactionId: expected, run }) => {
-    const known = byOwner.get(owner);
-    const fullIn = known && lock && !hasRoom(known, lock) ? known.transactionId : null;
-    const row = await run(LOCK, [lock?.name ?? null, expected ?? null, fullIn]);
+    const previous = byOwner.get(owner);
+    const fullTransactionId =
+      previous && lock && !isWithinLockLimit(previous, lock) ? previous.transactionId : null;
+    const row = await run(LOCK_SQL, [lock?.name ?? null, expected ?? null, fullTransactionId]);
     const transactionId = String(row['id']);
     let locked = byOwner.get(owner);
     if (locked?.transactionId !== transactionId) {
@@ -50,7 +51,7 @@ export function transactionLocks(): (owner: object, request: Request) => Promise
       byOwner.set(owner, locked);
     }
     if (lock === undefined) return transactionId;
-    if (fullIn !== transactionId) locked[lock.kind].add(lock.name);
+    if (fullTransactionId !== transactionId) locked[lock.kind].add(lock.name);
     else if (lock.kind === 'keys')
       throw new PermanentError(
         'LIMIT_EXCEEDED',
@@ -60,5 +61,5 @@ export function transactionLocks(): (owner: object, request: Request) => Promise
   };
 }
 
-const hasRoom = (locked: Locked, { kind, name }: Lock): boolean =>
+const isWithinLockLimit = (locked: HeldLocks, { kind, name }: Lock): boolean =>
   locked[kind].has(name) || locked[kind].size < locked.maxKeys * (kind === 'keys' ? 1 : ID_SHARE);

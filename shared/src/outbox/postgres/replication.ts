@@ -9,7 +9,13 @@ import { quote } from '../../postgres/names.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../postgres/pool.ts';
 import { checkNotStandby } from './standby.ts';
 
-type Stream = Readonly<{ config: object; schema: string; clock: Clock; onStart(): void; onCommit(): void }>;
+type StreamOptions = Readonly<{
+  config: object;
+  schema: string;
+  clock: Clock;
+  onStart(): void;
+  onCommit(): void;
+}>;
 type Plugin = Parameters<LogicalReplicationService['subscribe']>[0];
 
 const PING_INTERVAL_MS = 5_000;
@@ -30,7 +36,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Reports commits until the connection ends or `signal` is aborted. Returns the reason, and never rejects. */
-export async function streamCommits(stream: Stream, signal: AbortSignal): Promise<unknown> {
+export async function streamCommits(stream: StreamOptions, signal: AbortSignal): Promise<unknown> {
   const library = await import('pg-logical-replication').catch(() => undefined);
   if (library === undefined)
     return new Error('A package is missing. Run "npm install pg-logical-replication".');

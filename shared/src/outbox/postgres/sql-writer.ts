@@ -13,7 +13,7 @@
  */
 import { PUBLISHED_ATTRIBUTES } from '../../core/attributes.ts';
 import { LIMITS } from '../../core/message.ts';
-import { SHARDS } from '../../core/shards.ts';
+import { DEFAULT_SHARDS } from '../../core/shards.ts';
 import { quote } from '../../postgres/names.ts';
 
 /** As in the other stores, so that a message that fits one fits all. */
@@ -24,7 +24,8 @@ export const SQL_WRITER_FUNCTIONS = ['outbox_send', 'outbox_hash', 'outbox_check
 /** The caller's search path must not select the functions and operators that a body uses. */
 export const FIXED_PATH = 'set search_path = pg_catalog, pg_temp';
 /** https://cloud.google.com/pubsub/docs/pubsub-basics#resource_names */
-const TOPIC = '^(projects/[^/[:space:]]+/topics/)?(?![Gg][Oo][Oo][Gg])[A-Za-z][A-Za-z0-9_.~+%-]{2,254}$';
+const TOPIC_PATTERN =
+  '^(projects/[^/[:space:]]+/topics/)?(?![Gg][Oo][Oo][Gg])[A-Za-z][A-Za-z0-9_.~+%-]{2,254}$';
 const OWN_ATTRIBUTES = `'{dedupId,sequence,sequenceKey,sequenceEpoch}'::text[]`;
 /** A retry of the same message has another trace, and would get another number. */
 const VARYING_ATTRIBUTES = `'{sequence,sequenceEpoch,traceparent,tracestate}'::text[]`;
@@ -32,18 +33,18 @@ const VARYING_ATTRIBUTES = `'{sequence,sequenceEpoch,traceparent,tracestate}'::t
 const utf8Bytes = (text: string): string => `octet_length(convert_to(${text}, 'UTF8'))`;
 
 /** `hashOf` for two parts. */
-const hashFunction = (s: string): string => `
-create function ${s}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_PATH} as $$
+const hashFunction = (schema: string): string => `
+create function ${schema}.outbox_hash(kind text, name text) returns bytea language sql stable ${FIXED_PATH} as $$
   select sha256(convert_to(${utf8Bytes('kind')} || ':' || kind || ${utf8Bytes('name')} || ':' || name, 'UTF8'))
 $$`;
 
-export const checkFunction = (s: string): string => `
-create or replace function ${s}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
+export const checkFunction = (schema: string): string => `
+create or replace function ${schema}.outbox_check(topic text, id text, sequence_key text, attributes jsonb, ordering_key text)
 returns void language plpgsql stable ${FIXED_PATH} as $$
 declare
   max_attributes integer := ${LIMITS.attributes} - case when sequence_key is null then 1 else 4 end;
   problem text := case
-    when topic is null or topic !~ '${TOPIC}' then format(
+    when topic is null or topic !~ '${TOPIC_PATTERN}' then format(
       'The topic (aggregate_type) is %L. Expected: a topic ID or projects/PROJECT/topics/ID. An ID has 3 to 255 letters, '
       'digits or "-_.~+%%", starts with a letter, and does not start with "goog"', left(topic, 300))
     when ${utf8Bytes('id')} not between 1 and ${LIMITS.attributeValueBytes}
@@ -94,7 +95,7 @@ const READ_PAYLOAD = `
  * Each key holds an entry of the server's lock table until the commit. A full table fails other connections too, so a
  * transaction may use half of it. A transaction-local setting lists the keys, as 8 hex digits and a comma each.
  */
-const LIMIT_KEYS = `
+const ENFORCE_KEY_LIMIT_SQL = `
     locked_keys := coalesce(current_setting('pubsub_guarantees.locked_keys', true), '');
     key_mark := left(encode(sha256(convert_to(sequence_key, 'UTF8')), 'hex'), 8) || ',';
     if strpos(locked_keys collate "C", key_mark) = 0 then
@@ -116,14 +117,14 @@ const STREAM_KEY = `coalesce(sequence_key, 'ordering_key:' || substring(topic fr
  * Under REPEATABLE READ, `for update` and `on conflict` turn a counter that is
  * newer than the snapshot into a serialization failure, which callers already retry.
  */
-const lockCounter = (s: string): string => `
-    insert into ${s}.outbox_counter (key, epoch, next, outboxed) values (stream_key, gen_random_uuid(), 1, 0)
+const lockCounter = (schema: string): string => `
+    insert into ${schema}.outbox_counter (key, epoch, next, outboxed) values (stream_key, gen_random_uuid(), 1, 0)
       on conflict (key) do nothing;
-    select * into strict head from ${s}.outbox_counter c where c.key = stream_key for update;`;
+    select * into strict head from ${schema}.outbox_counter c where c.key = stream_key for update;`;
 
 /** Reads the layout of `encodeMessage`. A header is shorter than a row, so the first byte of its length is 0. */
-const compareWithFirst = (s: string): string => `
-  select * into strict earlier from ${s}.outbox_row r where r.id = row_id;
+const compareWithFirst = (schema: string): string => `
+  select * into strict earlier from ${schema}.outbox_row r where r.id = row_id;
   header_bytes := get_byte(earlier.message, 2) * 65536 + get_byte(earlier.message, 3) * 256 + get_byte(earlier.message, 4);
   header := convert_from(substr(earlier.message, 6, header_bytes), 'UTF8')::jsonb;
   if (earlier.topic, substr(earlier.message, 6 + header_bytes), header ->> 'orderingKey',
@@ -133,14 +134,14 @@ const compareWithFirst = (s: string): string => `
       using errcode = 'unique_violation', detail = format('The id is %L.', id);
   end if;`;
 
-export const sendFunction = (name: string, s: string): string => `
-create or replace function ${s}.outbox_send(topic text, payload anycompatible, id text default null,
+export const sendFunction = (name: string, schema: string): string => `
+create or replace function ${schema}.outbox_send(topic text, payload anycompatible, id text default null,
   sequence_key text default null, attributes jsonb default null, ordering_key text default null,
   out number bigint, out is_repeat boolean) language plpgsql volatile ${FIXED_PATH} as $$
 #variable_conflict use_variable
 declare
-  head ${s}.outbox_counter;
-  earlier ${s}.outbox_row;
+  head ${schema}.outbox_counter;
+  earlier ${schema}.outbox_row;
   stream_key text := ${STREAM_KEY};
   locked_keys text;
   key_mark text;
@@ -155,17 +156,17 @@ declare
 begin${READ_PAYLOAD}
   id := coalesce(id, gen_random_uuid()::text);
   attributes := coalesce(attributes, '{}');
-  perform ${s}.outbox_check(topic, id, sequence_key, attributes, ordering_key);
-  row_id := translate(encode(${s}.outbox_hash('outbox sql', id), 'base64'), '+/=', '-_');
+  perform ${schema}.outbox_check(topic, id, sequence_key, attributes, ordering_key);
+  row_id := translate(encode(${schema}.outbox_hash('outbox sql', id), 'base64'), '+/=', '-_');
   attributes := attributes || jsonb_build_object('dedupId', id);
-  if sequence_key is not null then${LIMIT_KEYS}
+  if sequence_key is not null then${ENFORCE_KEY_LIMIT_SQL}
     -- TypeScript writers wait for this lock.
     perform pg_advisory_xact_lock(hashtextextended('${name} ' || sequence_key, 1));
   end if;
   if stream_key is null then
-    shard_hash := ${s}.outbox_hash('shard', row_id);
-  else${lockCounter(s)}
-    shard_hash := ${s}.outbox_hash('shard', format('[%s,%s]', to_json(stream_key), to_json(head.epoch)));
+    shard_hash := ${schema}.outbox_hash('shard', row_id);
+  else${lockCounter(schema)}
+    shard_hash := ${schema}.outbox_hash('shard', format('[%s,%s]', to_json(stream_key), to_json(head.epoch)));
   end if;
   if sequence_key is not null then
     attributes := attributes
@@ -183,22 +184,22 @@ begin${READ_PAYLOAD}
   end if;
 
   -- The shard count divides 256, so the last of the hash's first four bytes decides.
-  insert into ${s}.outbox_row (id, topic, message, key, epoch, number, after, slot_count, shard, created_ms, due_ms)
+  insert into ${schema}.outbox_row (id, topic, message, key, epoch, number, after, slot_count, shard, created_ms, due_ms)
     values (row_id, topic, stored, stream_key, head.epoch, head.next, head.outboxed, 1,
-      get_byte(shard_hash, 3) % ${SHARDS}, now_ms, now_ms)
+      get_byte(shard_hash, 3) % ${DEFAULT_SHARDS}, now_ms, now_ms)
     on conflict on constraint outbox_row_pkey do nothing;
   is_repeat := not found;
   if not is_repeat then
     number := case when sequence_key is not null then head.next end;
-    update ${s}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = stream_key;
+    update ${schema}.outbox_counter c set next = head.next + 1, outboxed = head.next where c.key = stream_key;
     return;
   end if;
-${compareWithFirst(s)}
+${compareWithFirst(schema)}
   number := header -> 'attributes' ->> 'sequence';
 end $$`;
 
-const triggerFunction = (s: string): string => `
-create function ${s}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_PATH} as $$
+const triggerFunction = (schema: string): string => `
+create function ${schema}.outbox_insert() returns trigger language plpgsql volatile ${FIXED_PATH} as $$
 declare
   missing text := case
     when coalesce(new.id, '') = '' then 'id'
@@ -213,7 +214,7 @@ begin
     raise exception 'The outbox column "%" must not be null or empty.', missing
       using errcode = 'not_null_violation', column = missing;
   end if;
-  if (${s}.outbox_send(new.aggregate_type, new.payload, new.id, stream, jsonb_build_object('type', new.type),
+  if (${schema}.outbox_send(new.aggregate_type, new.payload, new.id, stream, jsonb_build_object('type', new.type),
     stream)).is_repeat then
     return null;
   end if;
@@ -226,20 +227,26 @@ end $$`;
  * The view holds nothing and its trigger needs the caller's rights on the tables, so the grant to `public` opens nothing.
  * A schema that is shared with the application may already use the name, which must not fail the migration.
  */
-const insertView = (s: string): string => `
+const insertView = (schema: string): string => `
 do $$ begin
-  if to_regtype('${s}.outbox') is not null or to_regclass('${s}.outbox') is not null then
-    raise warning '${s}.outbox already exists, so the view for inserts was not created. Call outbox_send instead.';
+  if to_regtype('${schema}.outbox') is not null or to_regclass('${schema}.outbox') is not null then
+    raise warning '${schema}.outbox already exists, so the view for inserts was not created. Call outbox_send instead.';
     return;
   end if;
-  create view ${s}.outbox as select null::text as id, null::text as aggregate_type, null::text as aggregate_id,
+  create view ${schema}.outbox as select null::text as id, null::text as aggregate_type, null::text as aggregate_id,
     null::text as type, null::json as payload where false;
-  alter view ${s}.outbox alter column id set default gen_random_uuid()::text;
-  create trigger outbox_insert instead of insert on ${s}.outbox for each row execute function ${s}.outbox_insert();
-  grant select, insert on ${s}.outbox to public;
+  alter view ${schema}.outbox alter column id set default gen_random_uuid()::text;
+  create trigger outbox_insert instead of insert on ${schema}.outbox for each row execute function ${schema}.outbox_insert();
+  grant select, insert on ${schema}.outbox to public;
 end $$`;
 
-export function sqlWriter(name: string): readonly string[] {
-  const s = quote(name);
-  return [hashFunction(s), checkFunction(s), sendFunction(name, s), triggerFunction(s), insertView(s)];
+export function sqlWriterStatements(name: string): readonly string[] {
+  const schema = quote(name);
+  return [
+    hashFunction(schema),
+    checkFunction(schema),
+    sendFunction(name, schema),
+    triggerFunction(schema),
+    insertView(schema),
+  ];
 }

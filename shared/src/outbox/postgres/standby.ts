@@ -5,7 +5,7 @@
 import type { Client } from 'pg';
 
 /** A quoted or plain name: https://www.postgresql.org/docs/current/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES */
-const NAME = /"((?:[^"]|"")*)"|[^\s,()"]+/g;
+const STANDBY_NAME_PATTERN = /"((?:[^"]|"")*)"|[^\s,()"]+/g;
 
 /** Rejects if `synchronous_standby_names` matches the client's application name. */
 export async function checkNotStandby(client: Client): Promise<void> {
@@ -13,7 +13,7 @@ export async function checkNotStandby(client: Client): Promise<void> {
     `select current_setting('synchronous_standby_names') as names, current_setting('application_name') as own`,
   );
   const { names, own } = rows[0] ?? { names: '', own: '' };
-  const listed = [...names.matchAll(NAME)].map(([plain, quoted]) =>
+  const listed = [...names.matchAll(STANDBY_NAME_PATTERN)].map(([plain, quoted]) =>
     (quoted?.replaceAll('""', '"') ?? plain).toLowerCase(),
   );
   if (listed.includes('*') || listed.includes(own.toLowerCase()))

@@ -6,8 +6,8 @@
  */
 import { READ_WRITE, type StoreTables } from '../../postgres/migrations.ts';
 import { quote } from '../../postgres/names.ts';
-import { insertTable } from './insert-table.ts';
-import { checkFunction, sendFunction, SQL_WRITER_FUNCTIONS, sqlWriter } from './sql-writer.ts';
+import { insertTableStatements } from './insert-table.ts';
+import { checkFunction, sendFunction, SQL_WRITER_FUNCTIONS, sqlWriterStatements } from './sql-writer.ts';
 
 /** Versions 2 and 3 change only the SQL writer, so the TypeScript store also runs on version 1. */
 export const OUTBOX_VERSION = 3;
@@ -17,13 +17,13 @@ export const OUTBOX_NOTICE =
   'Version 3 of the outbox schema stops processes of release ac5f078a. Upgrade any that use this outbox.';
 
 /** The `owner` prefix of a lease that the writer got with its commit. */
-export const WRITERS = 'writer/';
+export const WRITER_LEASE_PREFIX = 'writer/';
 
 function outboxTables(name: string): readonly string[] {
-  const s = quote(name);
+  const quotedSchema = quote(name);
   return [
-    `create sequence ${s}.outbox_write as bigint`,
-    `create table ${s}.outbox_row (
+    `create sequence ${quotedSchema}.outbox_write as bigint`,
+    `create table ${quotedSchema}.outbox_row (
       id text collate "C" primary key,
       topic text not null,
       message bytea not null,
@@ -44,14 +44,14 @@ function outboxTables(name: string): readonly string[] {
       next_try_ms bigint not null default 0,
       failure jsonb,
       sent_ms bigint,
-      version bigint not null default nextval('${s}.outbox_write')
+      version bigint not null default nextval('${quotedSchema}.outbox_write')
     )`,
-    `create index outbox_due on ${s}.outbox_row (shard, due_ms, id) where due_ms is not null`,
-    `create unique index outbox_place on ${s}.outbox_row (key, epoch, number) where key is not null`,
-    `create index outbox_failed on ${s}.outbox_row (created_ms) where state = 2`,
-    `create index outbox_sent on ${s}.outbox_row (sent_ms) where sent_ms is not null`,
-    `create table ${s}.outbox_counter (key text primary key, epoch text not null, next bigint not null, outboxed bigint not null)`,
-    `create table ${s}.outbox_stream (
+    `create index outbox_due on ${quotedSchema}.outbox_row (shard, due_ms, id) where due_ms is not null`,
+    `create unique index outbox_place on ${quotedSchema}.outbox_row (key, epoch, number) where key is not null`,
+    `create index outbox_failed on ${quotedSchema}.outbox_row (created_ms) where state = 2`,
+    `create index outbox_sent on ${quotedSchema}.outbox_row (sent_ms) where sent_ms is not null`,
+    `create table ${quotedSchema}.outbox_counter (key text primary key, epoch text not null, next bigint not null, outboxed bigint not null)`,
+    `create table ${quotedSchema}.outbox_stream (
       key text not null,
       epoch text not null,
       sent bigint not null,
@@ -62,12 +62,12 @@ function outboxTables(name: string): readonly string[] {
       blocked jsonb,
       parked_ms bigint,
       watch_due_ms bigint,
-      version bigint not null default nextval('${s}.outbox_write'),
+      version bigint not null default nextval('${quotedSchema}.outbox_write'),
       primary key (key, epoch)
     )`,
-    `create index outbox_watch on ${s}.outbox_stream (watch_due_ms) where watch_due_ms is not null`,
-    `create index outbox_blocked on ${s}.outbox_stream (version) where blocked is not null`,
-    `create table ${s}.outbox_bound (one boolean primary key default true check (one), bound_ms bigint not null)`,
+    `create index outbox_watch on ${quotedSchema}.outbox_stream (watch_due_ms) where watch_due_ms is not null`,
+    `create index outbox_blocked on ${quotedSchema}.outbox_stream (version) where blocked is not null`,
+    `create table ${quotedSchema}.outbox_bound (one boolean primary key default true check (one), bound_ms bigint not null)`,
   ];
 }
 
@@ -76,13 +76,13 @@ export const OUTBOX_TABLES: StoreTables = {
   table: 'outbox_version',
   migrations: (schema) => [
     { version: 1, statements: outboxTables(schema) },
-    { version: 2, statements: sqlWriter(schema) },
+    { version: 2, statements: sqlWriterStatements(schema) },
     {
       version: OUTBOX_VERSION,
       statements: [
         checkFunction(quote(schema)),
         sendFunction(schema, quote(schema)),
-        ...insertTable(quote(schema)),
+        ...insertTableStatements(quote(schema)),
       ],
     },
   ],

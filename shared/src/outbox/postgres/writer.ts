@@ -3,7 +3,7 @@
  * rejects or the error is logged.
  */
 import { ATTRIBUTE } from '../../core/attributes.ts';
-import { refusedAs, textOf } from '../../core/errors.ts';
+import { describedOptionError, textOf } from '../../core/errors.ts';
 import { type Log, withoutIdentifiers } from '../../core/log.ts';
 import type { OutgoingMessage } from '../../core/message.ts';
 import { shardOf } from '../../core/shards.ts';
@@ -19,11 +19,11 @@ import { jsonOf } from '../../postgres/connection.ts';
 import { quote } from '../../postgres/names.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
-import type { CounterHead, OutboxWriter, Written } from '../outbox-store.ts';
+import type { CounterHead, OutboxWriter, CommittedSlot } from '../outbox-store.ts';
 import { outgoingOf, type Row } from '../rows.ts';
 import { type Lock, transactionLocks } from './locks.ts';
-import { NOW } from './relay.ts';
-import { WRITERS } from './tables.ts';
+import { NOW_MS_SQL } from './relay.ts';
+import { WRITER_LEASE_PREFIX } from './tables.ts';
 
 type WriterPorts = Readonly<{ schema: string; shards: number; log: Log; onWrite(rows: number): void }>;
 
@@ -32,8 +32,8 @@ type PostgresWriter = Required<
 > &
   Readonly<{ written(tx: PostgresTransaction): Promise<void> }>;
 
-type Found = Readonly<{
-  committed: (Omit<Written, 'place'> & Readonly<{ place: Written['place'] | null }>) | null;
+type SlotJson = Readonly<{
+  committed: (Omit<CommittedSlot, 'place'> & Readonly<{ place: CommittedSlot['place'] | null }>) | null;
   head: CounterHead | null;
 }>;
 
@@ -45,35 +45,40 @@ type Inserts = {
   isAwaited: boolean;
 };
 
-const INSTEAD_OF_POOL = 'inTransaction(pool, (tx) => box.send(tx, message))';
+const POOL_ADVICE = 'inTransaction(pool, (tx) => box.send(tx, message))';
 
-const readSlotSql = (s: string): string =>
+const readSlotSql = (quotedSchema: string): string =>
   `select json_build_object('committed', (select json_build_object('count', slot_count, 'place',
       case when key is not null then json_build_object('key', key, 'epoch', epoch, 'number', number, 'after', after) end)
-      from ${s}.outbox_row where id = $1),
+      from ${quotedSchema}.outbox_row where id = $1),
     'head', (select json_build_object('epoch', epoch, 'next', next, 'outboxed', outboxed)
-      from ${s}.outbox_counter where key = $2))::text as answer
+      from ${quotedSchema}.outbox_counter where key = $2))::text as answer
     where ${inSameTransaction('$3')}`;
 
 /** One statement, so that no other statement runs between its parts. postgres.js would encode a `jsonb` parameter again. */
-const writeSlotSql = (s: string): string =>
-  `with moved as (insert into ${s}.outbox_counter (key, epoch, next, outboxed)
+const writeSlotSql = (quotedSchema: string): string =>
+  `with moved as (insert into ${quotedSchema}.outbox_counter (key, epoch, next, outboxed)
       select $5::text, $6::text, $7::bigint, $8::bigint where $5::text is not null and ${inSameTransaction('$9')}
       on conflict (key) do update set epoch = excluded.epoch, next = excluded.next, outboxed = excluded.outboxed),
-    added as (insert into ${s}.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count,
+    added as (insert into ${quotedSchema}.outbox_row (id, topic, message, key, epoch, number, after, payload, slot_group, slot_count,
         shard, created_ms, due_ms, owner, until_ms)
       select x.id, x.topic, decode(x.message, 'base64'), x.key, x.epoch, x.number, x.after, x.payload, x."group",
         $2::integer, x.shard, now_ms, case when not x."isBehind" then now_ms end,
         case when not x."isBehind" then $3::text end,
         case when x."isBehind" or $3::text is null then 0 else now_ms + $4::bigint end
       from jsonb_to_recordset($1::text::jsonb) as x(id text, topic text, message text, key text, epoch text, number bigint,
-        after bigint, payload jsonb, "group" text, shard smallint, "isBehind" boolean), (select ${NOW} as now_ms) c
+        after bigint, payload jsonb, "group" text, shard smallint, "isBehind" boolean), (select ${NOW_MS_SQL} as now_ms) c
       where ${inSameTransaction('$9')})
     select 1 as written where ${inSameTransaction('$9')}`;
 
 /** For a statement that returns no row outside its transaction. */
-async function guarded(tx: PostgresTransaction, what: string, text: string, values: readonly unknown[]) {
-  const [row] = await statementIn(tx, what, text, values);
+async function queryInTransaction(
+  tx: PostgresTransaction,
+  operation: string,
+  text: string,
+  values: readonly unknown[],
+) {
+  const [row] = await statementIn(tx, operation, text, values);
   if (row === undefined) throw transactionOver();
   return row;
 }
@@ -100,9 +105,9 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
   const latestSends = new WeakMap<object, Promise<unknown>>();
   /** The pools and clients whose latest call was a `reserve` without a transaction. */
   const withoutTransaction = new WeakSet<PostgresTransaction>();
-  const checkTransactionOrPool = transactionOrPoolCheck(log, INSTEAD_OF_POOL);
+  const checkTransactionOrPool = transactionOrPoolCheck(log, POOL_ADVICE);
 
-  const logLost = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
+  const logLostMessage = ({ topic, attributes }: Headers, sequenceKey: string | undefined, error: unknown) =>
     withoutIdentifiers(log).error('A message was not written to the outbox and will not be published.', {
       event: 'outbox_write_failed',
       topic,
@@ -125,11 +130,15 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       if (commitsEachStatement(tx)) withoutTransaction.add(tx);
       else withoutTransaction.delete(tx);
       if (!isOrmTransaction(tx)) return checkTransactionOrPool(tx);
-      const why = "an ORM's transaction, which could commit before add() has written its row";
-      throw refusedAs('tx', why, 'a transaction of pg. With an ORM, use await box.send(tx, message)');
+      const problem = "an ORM's transaction, which could commit before add() has written its row";
+      throw describedOptionError(
+        'tx',
+        problem,
+        'a transaction of pg. With an ORM, use await box.send(tx, message)',
+      );
     },
     async send(tx, { messages, sequenceKey }, add) {
-      checkTransaction(tx, INSTEAD_OF_POOL);
+      checkTransaction(tx, POOL_ADVICE);
       withoutTransaction.delete(tx);
       const owner = ownerOf(tx);
       // Concurrent calls in one transaction would read the same counter. If one fails, the transaction may be over, so
@@ -144,7 +153,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         return await sending;
       } catch (error) {
         // Nothing tells whether the caller awaits this call.
-        for (const message of messages) logLost(message, sequenceKey, error);
+        for (const message of messages) logLostMessage(message, sequenceKey, error);
         throw error;
       } finally {
         if (latestSends.get(owner) === sending) latestSends.delete(owner);
@@ -154,16 +163,20 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       // Whatever another transaction writes under this key or this ID is committed before the read. A row ID depends on
       // the key, so the key's lock covers it.
       const lock: Lock = { kind: key === undefined ? 'ids' : 'keys', name: `${schema} ${key ?? firstRow}` };
-      const lockedIn = await takeLock(ownerOf(tx), {
+      const lockTransactionId = await takeLock(ownerOf(tx), {
         lock: key === undefined && isUnique ? undefined : lock,
         transactionId: isOrmTransaction(tx) ? await transactionIdOf(tx) : undefined,
-        run: (text, values) => guarded(tx, 'a lock', text, values),
+        run: (text, values) => queryInTransaction(tx, 'a lock', text, values),
       });
-      const transactionId = withoutTransaction.has(tx) ? undefined : lockedIn;
+      const transactionId = withoutTransaction.has(tx) ? undefined : lockTransactionId;
       // A pooled client comes back for other transactions, which must not inherit an error.
       if (inserts.get(tx)?.transactionId !== transactionId) inserts.delete(tx);
-      const row = await guarded(tx, 'a slot', readSql, [firstRow, key ?? null, transactionId ?? null]);
-      const { committed, head } = jsonOf<Found>(row, 'answer');
+      const row = await queryInTransaction(tx, 'a slot', readSql, [
+        firstRow,
+        key ?? null,
+        transactionId ?? null,
+      ]);
+      const { committed, head } = jsonOf<SlotJson>(row, 'answer');
       return {
         transactionId,
         ...(committed !== null && {
@@ -175,7 +188,7 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
     writeSlot(tx, { rows, head, lease, transactionId }) {
       const shard = ({ place, group, id }: Row): number =>
         shardOf(place === undefined ? (group ?? id) : JSON.stringify([place.key, place.epoch]), shards);
-      const lines = rows.map((row, index) => ({
+      const rowsJson = rows.map((row, index) => ({
         ...row,
         ...row.place,
         message: Buffer.from(row.message).toString('base64'),
@@ -183,10 +196,10 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
         isBehind: row.group !== undefined && index > 0,
       }));
       const { key = null, epoch = null, next = null, outboxed = null } = head ?? {};
-      const owner = lease === undefined ? null : `${WRITERS}${lease.owner}`;
-      const own = [JSON.stringify(lines), rows.length, owner, lease?.leaseMs ?? 0];
-      const insert = guarded(tx, 'rows', writeSql, [
-        ...own,
+      const owner = lease === undefined ? null : `${WRITER_LEASE_PREFIX}${lease.owner}`;
+      const rowValues = [JSON.stringify(rowsJson), rows.length, owner, lease?.leaseMs ?? 0];
+      const insert = queryInTransaction(tx, 'rows', writeSql, [
+        ...rowValues,
         key,
         epoch,
         next,
@@ -199,7 +212,8 @@ export function postgresWriter({ schema, shards, log, onWrite }: WriterPorts): P
       insert.then(
         () => pending.all.delete(insert),
         (error: unknown) => {
-          if (!pending.isAwaited) for (const row of rows) logLost(headersOf(row), row.place?.key, error);
+          if (!pending.isAwaited)
+            for (const row of rows) logLostMessage(headersOf(row), row.place?.key, error);
         },
       );
       onWrite(rows.length);

@@ -24,7 +24,7 @@ export type Manifest = Readonly<{
 }>;
 
 /** The result of reading a manifest. */
-export type Found =
+export type ManifestReadResult =
   | Readonly<{ kind: 'absent' }>
   | Readonly<{ kind: 'found'; manifest: Manifest }>
   | Readonly<{ kind: 'damaged'; what: string; updateTime: Timestamp }>;
@@ -64,46 +64,47 @@ export const chunkFields = (
 });
 
 /** Throws TransientError `UNREADABLE_STATE` for an unknown format, so that a newer release can read it later. */
-export function manifestIn(snapshot: DocumentSnapshot): Found {
+export function readManifest(snapshot: DocumentSnapshot): ManifestReadResult {
   const data = dataOf(snapshot);
   if (data === undefined || snapshot.updateTime === undefined) return { kind: 'absent' };
-  knownVersion(snapshot, data);
+  assertKnownVersion(snapshot, data);
   const { updateTime } = snapshot;
   const { bytes, digest, chunkBytes, doneAt, expiresAt } = data;
-  const isWhole =
+  const isValid =
     [bytes, chunkBytes].every((field) => Number.isSafeInteger(field) && field >= 0) &&
     chunkBytes > 0 &&
     typeof digest === 'string' &&
     isTimestamp(expiresAt);
-  if (!isWhole) return { kind: 'damaged', what: 'its manifest has an invalid field', updateTime };
+  if (!isValid) return { kind: 'damaged', what: 'its manifest has an invalid field', updateTime };
   const isDone = isTimestamp(doneAt);
   const expiresAtMs = expiresAt.toMillis();
   return { kind: 'found', manifest: { bytes, digest, chunkBytes, isDone, expiresAtMs, updateTime } };
 }
 
 /** Returns the chunk's bytes. Throws PermanentError `PAYLOAD_DAMAGED` if the chunk is missing or does not match. */
-export function chunkIn(
+export function readChunkBytes(
   snapshot: DocumentSnapshot,
   ref: PayloadRef,
   index: number,
   bytes: number,
 ): Uint8Array {
   const data = dataOf(snapshot);
-  if (data === undefined) throw damaged(ref, `chunk ${index} is missing`);
-  knownVersion(snapshot, data);
-  const isOurs = data['payload'] === ref.id && data['index'] === index;
+  if (data === undefined) throw damagedPayloadError(ref, `chunk ${index} is missing`);
+  assertKnownVersion(snapshot, data);
+  const matchesRef = data['payload'] === ref.id && data['index'] === index;
   const content: unknown = data['data'];
-  if (!isOurs || !(content instanceof Uint8Array)) throw damaged(ref, `chunk ${index} has invalid fields`);
+  if (!matchesRef || !(content instanceof Uint8Array))
+    throw damagedPayloadError(ref, `chunk ${index} has invalid fields`);
   if (content.length !== bytes) {
-    throw damaged(ref, `chunk ${index} has ${content.length} bytes instead of ${bytes}`);
+    throw damagedPayloadError(ref, `chunk ${index} has ${content.length} bytes instead of ${bytes}`);
   }
   return content;
 }
 
-export const damaged = (ref: PayloadRef, what: string): PermanentError =>
-  new PermanentError('PAYLOAD_DAMAGED', `Payload ${ref.id} is damaged: ${what}.`);
+export const damagedPayloadError = (ref: PayloadRef, problem: string): PermanentError =>
+  new PermanentError('PAYLOAD_DAMAGED', `Payload ${ref.id} is damaged: ${problem}.`);
 
-function knownVersion(snapshot: DocumentSnapshot, data: DocumentData): void {
+function assertKnownVersion(snapshot: DocumentSnapshot, data: DocumentData): void {
   if (data['v'] === VERSION) return;
   throw new TransientError(
     'UNREADABLE_STATE',

@@ -15,25 +15,25 @@ import type { DocumentReference, Firestore, Timestamp, WriteBatch } from '@googl
 import { PermanentError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
-import { isRefused } from '../../firestore/errors.ts';
+import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import {
   chunkFields,
-  chunkIn,
-  damaged,
+  readChunkBytes,
+  damagedPayloadError,
   doneFields,
-  type Found,
+  type ManifestReadResult,
   type Manifest,
   manifestFields,
-  manifestIn,
+  readManifest,
 } from './documents.ts';
 import { payloadSweep } from './sweep.ts';
 import {
   GRACE_MS,
-  KEEP_MS,
-  keepUntil,
+  PAYLOAD_KEEP_MS,
+  earliestExpiryMs,
   type PayloadRef,
   payloadRef,
   type PayloadStore,
@@ -60,10 +60,10 @@ const CHUNK_BYTES = 900_000;
 const CHUNKS_PER_COMMIT = 8;
 
 /** The number of attempts of a `put` that conflicts with other writes of the same content. */
-const TRIES = 3;
+const MAX_ATTEMPTS = 3;
 
 /** The number of chunks that `get` reads concurrently. */
-const READS_AT_ONCE = 4;
+const READ_CONCURRENCY = 4;
 
 /**
  * Stores large messages in Firestore. You create and terminate the client. Throws ConfigError for an invalid client or
@@ -88,8 +88,8 @@ export function firestorePayloads(
   const chunksOf = (ref: PayloadRef, chunkBytes: number): readonly DocumentReference[] =>
     Array.from({ length: Math.ceil(ref.bytes / chunkBytes) }, (_, index) => chunkOf(ref.id, index));
 
-  const read = (ref: PayloadRef): Promise<Found> =>
-    calls.call('read of a manifest', async () => manifestIn(await manifests.doc(ref.id).get()));
+  const read = (ref: PayloadRef): Promise<ManifestReadResult> =>
+    calls.call('read of a manifest', async () => readManifest(await manifests.doc(ref.id).get()));
 
   const commit = (name: string, fill: (batch: WriteBatch) => void): Promise<unknown> => {
     const batch = firestore.batch();
@@ -101,15 +101,16 @@ export function firestorePayloads(
     ref: PayloadRef,
     content: Uint8Array,
     untilMs: number,
-    found: Found,
+    stored: ManifestReadResult,
   ): Promise<void> => {
     const documents = chunksOf(ref, CHUNK_BYTES);
-    const lastFrom = Math.max(0, Math.ceil(documents.length / CHUNKS_PER_COMMIT) - 1) * CHUNKS_PER_COMMIT;
+    const lastBatchStart =
+      Math.max(0, Math.ceil(documents.length / CHUNKS_PER_COMMIT) - 1) * CHUNKS_PER_COMMIT;
     const fieldsOf = (index: number) => {
       const start = index * CHUNK_BYTES;
       return chunkFields(sdk, ref, index, content.subarray(start, start + CHUNK_BYTES), untilMs);
     };
-    for (let from = 0; from < lastFrom; from += CHUNKS_PER_COMMIT) {
+    for (let from = 0; from < lastBatchStart; from += CHUNKS_PER_COMMIT) {
       const unfinished = { unfinishedAt: sdk.FieldValue.serverTimestamp() };
       await commit('write of chunks', (batch) => {
         for (const [offset, document] of documents.slice(from, from + CHUNKS_PER_COMMIT).entries()) {
@@ -119,21 +120,21 @@ export function firestorePayloads(
     }
     await commit('write of a manifest', (batch) => {
       for (const [index, document] of documents.entries()) {
-        if (index < lastFrom) batch.update(document, { unfinishedAt: sdk.FieldValue.delete() });
+        if (index < lastBatchStart) batch.update(document, { unfinishedAt: sdk.FieldValue.delete() });
         else batch.set(document, fieldsOf(index));
       }
       const fields = manifestFields(sdk, ref, CHUNK_BYTES, untilMs);
-      if (found.kind === 'absent') batch.create(manifests.doc(ref.id), fields);
-      else batch.update(manifests.doc(ref.id), fields, { lastUpdateTime: updateTimeOf(found) });
+      if (stored.kind === 'absent') batch.create(manifests.doc(ref.id), fields);
+      else batch.update(manifests.doc(ref.id), fields, { lastUpdateTime: updateTimeOf(stored) });
     });
   };
 
-  const mark = async (ref: PayloadRef, { chunkBytes, updateTime }: Manifest): Promise<void> => {
+  const markDone = async (ref: PayloadRef, { chunkBytes, updateTime }: Manifest): Promise<void> => {
     const now = clock.now();
     const removable = { expiresAt: timestampAt(sdk, now + GRACE_MS) };
     const documents = chunksOf(ref, chunkBytes);
     const markManifest = (batch: WriteBatch): void =>
-      void batch.update(manifests.doc(ref.id), doneFields(sdk, now + KEEP_MS), {
+      void batch.update(manifests.doc(ref.id), doneFields(sdk, now + PAYLOAD_KEEP_MS), {
         lastUpdateTime: updateTime,
       });
     try {
@@ -142,80 +143,80 @@ export function firestorePayloads(
         for (const document of documents) batch.update(document, removable);
       });
     } catch (error) {
-      if (!isRefused(error)) throw error;
-      const found = await read(ref);
-      if (found.kind !== 'found' || found.manifest.isDone) return;
+      if (!isPreconditionFailure(error)) throw error;
+      const stored = await read(ref);
+      if (stored.kind !== 'found' || stored.manifest.isDone) return;
       // Either a chunk is missing, or another process just stored the payload again. In the second case it is not done.
-      if (!found.manifest.updateTime.isEqual(updateTime)) return;
+      if (!stored.manifest.updateTime.isEqual(updateTime)) return;
       await commit('mark of a manifest', markManifest);
-      await forEachAtMost(READS_AT_ONCE, documents, (document) => markChunk(document, removable));
+      await forEachAtMost(READ_CONCURRENCY, documents, (document) => markChunk(document, removable));
     }
   };
   const markChunk = async (document: DocumentReference, fields: object): Promise<void> => {
     try {
       await calls.call('mark of a chunk', () => document.update(fields));
     } catch (error) {
-      if (!isRefused(error)) throw error;
+      if (!isPreconditionFailure(error)) throw error;
     }
   };
 
   return {
     async put(owner, content, neededAtMs) {
       const ref = payloadRef(owner, content);
-      const untilMs = keepUntil(neededAtMs, clock.now());
-      let found = await read(ref);
-      for (let tries = 1; !isKept(found, ref, untilMs); tries += 1) {
+      const untilMs = earliestExpiryMs(neededAtMs, clock.now());
+      let stored = await read(ref);
+      for (let attempt = 1; !isAlreadyStored(stored, ref, untilMs); attempt += 1) {
         try {
-          await write(ref, content, untilMs + REPEAT_MARGIN_MS, found);
+          await write(ref, content, untilMs + REPEAT_MARGIN_MS, stored);
           break;
         } catch (error) {
           // Either this commit was applied and its reply lost, or another process wrote the same: the next read
           // decides.
-          if (!isRefused(error) || tries === TRIES) throw error;
-          found = await read(ref);
+          if (!isPreconditionFailure(error) || attempt === MAX_ATTEMPTS) throw error;
+          stored = await read(ref);
         }
       }
       return ref;
     },
 
     async get(ref) {
-      const found = await read(ref);
-      if (found.kind === 'absent') {
+      const stored = await read(ref);
+      if (stored.kind === 'absent') {
         throw new PermanentError(
           'PAYLOAD_MISSING',
           `Payload ${ref.id} (${ref.bytes} bytes) does not exist. It may have expired, or be in another database or collection.`,
         );
       }
-      if (found.kind === 'damaged') throw damaged(ref, found.what);
-      const { bytes, digest, chunkBytes, isDone } = found.manifest;
+      if (stored.kind === 'damaged') throw damagedPayloadError(ref, stored.what);
+      const { bytes, digest, chunkBytes, isDone } = stored.manifest;
       if (isDone) throw new PermanentError('PAYLOAD_DONE', `Payload ${ref.id} is already marked as done.`);
       if (bytes !== ref.bytes || digest !== ref.digest)
-        throw damaged(ref, 'its manifest describes different content');
+        throw damagedPayloadError(ref, 'its manifest describes different content');
       const content = Buffer.allocUnsafe(bytes);
-      await forEachAtMost(READS_AT_ONCE, chunksOf(ref, chunkBytes), async (document, index) => {
+      await forEachAtMost(READ_CONCURRENCY, chunksOf(ref, chunkBytes), async (document, index) => {
         const start = index * chunkBytes;
         const length = Math.min(chunkBytes, bytes - start);
         const snapshot = await calls.call('read of a chunk', () => document.get());
-        content.set(chunkIn(snapshot, ref, index, length), start);
+        content.set(readChunkBytes(snapshot, ref, index, length), start);
       });
-      if (hashOf(content) !== digest) throw damaged(ref, 'its content does not match the digest');
+      if (hashOf(content) !== digest) throw damagedPayloadError(ref, 'its content does not match the digest');
       return content;
     },
 
     async done(ref) {
-      const found = await read(ref);
-      if (found.kind === 'found' && !found.manifest.isDone) await mark(ref, found.manifest);
+      const stored = await read(ref);
+      if (stored.kind === 'found' && !stored.manifest.isDone) await markDone(ref, stored.manifest);
     },
 
     sweep: payloadSweep({ manifests, chunks }, calls),
   };
 }
 
-const isKept = (found: Found, ref: PayloadRef, untilMs: number): boolean =>
-  found.kind === 'found' &&
-  !found.manifest.isDone &&
-  found.manifest.digest === ref.digest &&
-  found.manifest.expiresAtMs >= untilMs;
+const isAlreadyStored = (stored: ManifestReadResult, ref: PayloadRef, untilMs: number): boolean =>
+  stored.kind === 'found' &&
+  !stored.manifest.isDone &&
+  stored.manifest.digest === ref.digest &&
+  stored.manifest.expiresAtMs >= untilMs;
 
-const updateTimeOf = (found: Exclude<Found, { kind: 'absent' }>): Timestamp =>
-  found.kind === 'found' ? found.manifest.updateTime : found.updateTime;
+const updateTimeOf = (stored: Exclude<ManifestReadResult, { kind: 'absent' }>): Timestamp =>
+  stored.kind === 'found' ? stored.manifest.updateTime : stored.updateTime;

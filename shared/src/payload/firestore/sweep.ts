@@ -6,30 +6,34 @@
  */
 import type { CollectionReference, Query, QueryDocumentSnapshot } from '@google-cloud/firestore';
 import { type Calls } from '../../firestore/calls.ts';
-import { isRefused } from '../../firestore/errors.ts';
+import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
 import { selectFields } from '../../firestore/select.ts';
 import type { Tally } from '../../core/sweep.ts';
-import { manifestIn } from './documents.ts';
+import { readManifest } from './documents.ts';
 import { GRACE_MS, type PayloadSweep, UNFINISHED_MS } from '../payload-store.ts';
 import { sdkOf } from '../../firestore/copy.ts';
 
 /** Documents per query, without their bytes. */
-const PAGE = 100;
-const WRITES_AT_ONCE = 8;
+const PAGE_SIZE = 100;
+const WRITE_CONCURRENCY = 8;
 
 type Collections = Readonly<{ manifests: CollectionReference; chunks: CollectionReference }>;
 
 /** The step and the document at which the previous sweep stopped. */
-type Ended = Readonly<{ step: number; after: QueryDocumentSnapshot }>;
+type ResumePosition = Readonly<{ step: number; after: QueryDocumentSnapshot }>;
 
 /** Returns a sweep that remembers its position between runs. */
 export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): PayloadSweep {
   const sdk = sdkOf(chunks.firestore);
-  let ended: Ended | undefined;
+  let resumePosition: ResumePosition | undefined;
 
-  const sweepFrom = async (from: Ended | undefined, total: Tally, signal: AbortSignal): Promise<void> => {
+  const sweepFrom = async (
+    from: ResumePosition | undefined,
+    total: Tally,
+    signal: AbortSignal,
+  ): Promise<void> => {
     const now = calls.clock.now();
 
     const remove = async (document: QueryDocumentSnapshot): Promise<void> => {
@@ -37,14 +41,14 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       total.done += 1;
     };
     /** Deletes an old unfinished chunk, unless another `put` has completed its payload. */
-    const settle = async (chunk: QueryDocumentSnapshot): Promise<void> => {
+    const resolveUnfinishedChunk = async (chunk: QueryDocumentSnapshot): Promise<void> => {
       const id: unknown = chunk.get('payload');
       if (typeof id !== 'string' || id === '') return remove(chunk);
-      const found = await calls.call('read of a manifest', async () =>
-        manifestIn(await manifests.doc(id).get()),
+      const stored = await calls.call('read of a manifest', async () =>
+        readManifest(await manifests.doc(id).get()),
       );
-      if (found.kind !== 'found') return remove(chunk);
-      const { isDone, expiresAtMs } = found.manifest;
+      if (stored.kind !== 'found') return remove(chunk);
+      const { isDone, expiresAtMs } = stored.manifest;
       const fields = {
         unfinishedAt: sdk.FieldValue.delete(),
         expiresAt: timestampAt(sdk, isDone ? now + GRACE_MS : expiresAtMs),
@@ -54,32 +58,32 @@ export function payloadSweep({ manifests, chunks }: Collections, calls: Calls): 
       );
     };
 
-    const due = (of: CollectionReference, field: string, untilMs: number): Query =>
-      selectFields(of.where(field, '<=', timestampAt(sdk, untilMs)).orderBy(field), 'payload');
+    const dueQuery = (collection: CollectionReference, field: string, untilMs: number): Query =>
+      selectFields(collection.where(field, '<=', timestampAt(sdk, untilMs)).orderBy(field), 'payload');
     const steps: readonly (readonly [Query, (document: QueryDocumentSnapshot) => Promise<void>])[] = [
-      [due(chunks, 'expiresAt', now), remove],
-      [due(chunks, 'unfinishedAt', now - UNFINISHED_MS), settle],
-      [due(manifests, 'expiresAt', now), remove],
+      [dueQuery(chunks, 'expiresAt', now), remove],
+      [dueQuery(chunks, 'unfinishedAt', now - UNFINISHED_MS), resolveUnfinishedChunk],
+      [dueQuery(manifests, 'expiresAt', now), remove],
     ];
     for (const [step, [query, work]] of steps.entries()) {
       if (signal.aborted) return;
       if (step < (from?.step ?? 0)) continue;
       const start = from?.step === step ? query.startAfter(from.after) : query;
-      const last = await pages({ query, start, work }, calls, signal, total);
+      const last = await processPages({ query, start, work }, calls, signal, total);
       if (last === undefined) continue;
-      ended = { step, after: last };
+      resumePosition = { step, after: last };
       return;
     }
-    ended = undefined;
+    resumePosition = undefined;
   };
 
   return async ({ signal }) => {
     const total: Tally = { due: 0, done: 0, failed: 0, isWhole: false };
-    const from = ended;
+    const from = resumePosition;
     await sweepFrom(from, total, signal);
     // Wrap around to the documents before the starting position.
     if (from !== undefined && !signal.aborted) await sweepFrom(undefined, total, signal);
-    total.isWhole = ended === undefined && !signal.aborted;
+    total.isWhole = resumePosition === undefined && !signal.aborted;
     return total;
   };
 }
@@ -92,31 +96,31 @@ type Step = Readonly<{
 }>;
 
 /** Processes all pages and returns undefined. If interrupted, it returns the last document that it tried. */
-async function pages(
+async function processPages(
   { query, start, work }: Step,
   calls: Calls,
   signal: AbortSignal,
   total: Tally,
 ): Promise<QueryDocumentSnapshot | undefined> {
   let from = start;
-  let tried: QueryDocumentSnapshot | undefined;
+  let lastTried: QueryDocumentSnapshot | undefined;
   while (!signal.aborted) {
-    const { docs } = await calls.call('query of payloads', () => from.limit(PAGE).get());
-    await forEachAtMost(WRITES_AT_ONCE, docs, async (document) => {
+    const { docs } = await calls.call('query of payloads', () => from.limit(PAGE_SIZE).get());
+    await forEachAtMost(WRITE_CONCURRENCY, docs, async (document) => {
       if (signal.aborted) return;
       // Documents start in query order.
-      tried = document;
+      lastTried = document;
       total.due += 1;
       try {
         await work(document);
       } catch (error) {
         // A failed precondition means that another process rewrote or deleted the document.
-        if (!isRefused(error)) total.failed += 1;
+        if (!isPreconditionFailure(error)) total.failed += 1;
       }
     });
     const last = docs.at(-1);
-    if (last === undefined || (docs.length < PAGE && tried === last)) return undefined;
+    if (last === undefined || (docs.length < PAGE_SIZE && lastTried === last)) return undefined;
     from = query.startAfter(last);
   }
-  return tried;
+  return lastTried;
 }

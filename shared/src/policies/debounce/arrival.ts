@@ -9,7 +9,11 @@ import type { Arrival, PositionRange } from '../../schedules/burst.ts';
 import type { Rank } from '../../schedules/entry.ts';
 
 /** Each of these asks for a delivery of its own, which debounce could drop or move. */
-export const OWN_TIMING: readonly string[] = [ATTRIBUTE.delay, ATTRIBUTE.deliverAt, ATTRIBUTE.scheduleKey];
+export const TIMING_ATTRIBUTES: readonly string[] = [
+  ATTRIBUTE.delay,
+  ATTRIBUTE.deliverAt,
+  ATTRIBUTE.scheduleKey,
+];
 
 /** 66 bits, because an entry keeps up to a thousand of these hashes. */
 const HASH_LENGTH = 11;

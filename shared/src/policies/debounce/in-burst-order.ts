@@ -9,7 +9,7 @@ import type { Context, Handler } from '../../core/handler.ts';
 import type { Message } from '../../core/message.ts';
 import { ack, type Outcome, retry } from '../../core/outcome.ts';
 import { holdLease } from '../../dedup/lease.ts';
-import { endBurst, renewBurst, startBurst, startedRef } from '../../schedules/burst.ts';
+import { endBurst, renewBurst, startBurst, startedBurstRef } from '../../schedules/burst.ts';
 import { entryId } from '../../schedules/entry.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
 import { Waiters } from '../../async/waiters.ts';
@@ -25,7 +25,7 @@ export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
   const waiters = new Waiters(clock);
   return async (key, message, context, next) => {
     const { deadline, signal, log } = context;
-    const ref = startedRef(context, key);
+    const ref = startedBurstRef(context, key);
     const id = entryId(ref);
     const lease = { token: randomUUID(), leaseMs: LEASE_MS };
     const start = startBurst(ref, positionRangeOf(message), lease);
@@ -43,7 +43,7 @@ export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
       const { answer: state } = await ledger.change(id, renewBurst(lease));
       return state === 'lost' ? ({ kind: 'lost' } as const) : ({ kind: 'renewed', held, nonce } as const);
     };
-    const holder = holdLease({ renew }, clock, {
+    const heldLease = holdLease({ renew }, clock, {
       held,
       sentAt,
       deliveryDeadline: deadline,
@@ -53,9 +53,9 @@ export function inBurstOrder(ledger: Ledger, clock: Clock): RunBurst {
     try {
       if (elapsedMs(clock, sentAt) >= LEASE_MS)
         return retry(leaseLost('The lease expired before the burst started.'));
-      return await next(message, { ...context, signal: holder.signal });
+      return await next(message, { ...context, signal: heldLease.signal });
     } finally {
-      await holder.stop();
+      await heldLease.stop();
       await ledger.change(id, endBurst(lease.token)).catch((error: unknown) => {
         log.warn('Could not release the lease of a burst. It expires by itself.', {
           key: id,

@@ -13,7 +13,7 @@ type Rejection =
   /** `data`: the version was completed by a different change. `format`: an integer cannot be compared with a time. */
   | Readonly<{ kind: 'conflict'; cause: 'data' | 'format'; record: LatestRecord }>;
 
-export type VersionAnswer = Extract<ClaimAnswer, { kind: 'claimed' }> | Rejection;
+export type VersionClaimResult = Extract<ClaimAnswer, { kind: 'claimed' }> | Rejection;
 
 /** With `isDataOmitted`, all messages have the same fingerprint, so only the message ID identifies a copy. */
 type VersionRequest = ClaimRequest & Readonly<{ isDataOmitted?: boolean }>;
@@ -22,16 +22,16 @@ type VersionRequest = ClaimRequest & Readonly<{ isDataOmitted?: boolean }>;
 const MAX_CONFLICTS = 3;
 
 /** Returns the reason why the version may not start now, or undefined if it may. */
-function judge(
+function findRejection(
   { record, ageMs }: FoundRecord,
   request: VersionRequest,
   version: Version,
 ): Rejection | undefined {
   if (ageMs >= record.retentionMs) return undefined;
-  const started = parseVersion(record.version);
-  if (started?.kind !== version.kind) return { kind: 'conflict', cause: 'format', record };
-  if (version.value < started.value) return { kind: 'stale' };
-  if (version.value === started.value && record.state === 'done') {
+  const startedVersion = parseVersion(record.version);
+  if (startedVersion?.kind !== version.kind) return { kind: 'conflict', cause: 'format', record };
+  if (version.value < startedVersion.value) return { kind: 'stale' };
+  if (version.value === startedVersion.value && record.state === 'done') {
     const isOtherEvent = request.isDataOmitted === true && record.messageId !== request.messageId;
     return record.fingerprint === request.fingerprint && !isOtherEvent
       ? { kind: 'duplicate' }
@@ -43,7 +43,7 @@ function judge(
 }
 
 /** The operations of one delivery on the record of its key. */
-export type VersionClaim = HeldClaims & Readonly<{ claim(mayStart: boolean): Promise<VersionAnswer> }>;
+export type VersionClaim = HeldClaims & Readonly<{ claim(mayStart: boolean): Promise<VersionClaimResult> }>;
 
 export function versionClaim(store: LatestStore, request: VersionRequest, version: Version): VersionClaim {
   const { key, owner, fingerprint, messageId, leaseMs, retentionMs } = request;
@@ -55,10 +55,10 @@ export function versionClaim(store: LatestStore, request: VersionRequest, versio
   const finish = async (state: 'done' | 'failed', { revision }: HeldClaim): Promise<boolean> => {
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
       if ((await write(state, revision)).kind === 'written') return true;
-      const found = await store.read(key);
-      if (found?.record.owner !== owner) return false;
-      if (found.record.state !== 'running') return true;
-      revision = found.revision;
+      const stored = await store.read(key);
+      if (stored?.record.owner !== owner) return false;
+      if (stored.record.state !== 'running') return true;
+      revision = stored.revision;
     }
     throw storeUnavailable(`Could not mark the version as ${state} after ${MAX_CONFLICTS} write conflicts.`);
   };
@@ -66,11 +66,11 @@ export function versionClaim(store: LatestStore, request: VersionRequest, versio
   return {
     async claim(mayStart) {
       for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-        const found = await store.read(key);
-        const rejection = found && judge(found, request, version);
+        const stored = await store.read(key);
+        const rejection = stored && findRejection(stored, request, version);
         if (rejection !== undefined) return rejection;
         if (!mayStart) break;
-        const written = await write('running', found?.revision);
+        const written = await write('running', stored?.revision);
         if (written.kind === 'refused') continue;
         const { revision } = written;
         const fencingToken = store.tokenOf(revision);
@@ -83,9 +83,9 @@ export function versionClaim(store: LatestStore, request: VersionRequest, versio
       if (written.kind === 'written') {
         return { kind: 'renewed', held: { request, revision: written.revision }, nonce };
       }
-      const found = await store.read(key);
-      if (found?.record.owner !== owner) return { kind: 'lost' };
-      return { kind: 'renewed', held: { request, revision: found.revision }, nonce: found.record.nonce };
+      const stored = await store.read(key);
+      if (stored?.record.owner !== owner) return { kind: 'lost' };
+      return { kind: 'renewed', held: { request, revision: stored.revision }, nonce: stored.record.nonce };
     },
     complete: async (held) => ((await finish('done', held)) ? 'completed' : 'stolen'),
     async release(held) {

@@ -8,16 +8,16 @@ import { toMilliseconds } from '../../core/duration.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
 import { claimBudget } from '../../dedup/claim-budget.ts';
-import { attempt, GARBAGE_MARGIN_MS } from '../../dedup/firestore/documents.ts';
+import { tryWrite, TTL_MARGIN_MS } from '../../dedup/firestore/documents.ts';
 import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { unavailable } from '../../firestore/errors.ts';
-import { at, timestampAt, toVersion } from '../../firestore/timestamps.ts';
+import { versionPrecondition, timestampAt, toVersion } from '../../firestore/timestamps.ts';
 import { documentTurns } from '../../firestore/turns.ts';
 import { dataOf } from '../../firestore/values.ts';
 import type { LatestRecord, LatestStore } from './store.ts';
 
-const FORMAT = 1;
+const FORMAT_VERSION = 1;
 
 /**
  * Keeps the records of `latest` in Firestore, by default in the collection of `firestoreClaims`, whose TTL policy
@@ -41,8 +41,8 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
 
   return {
     async read(id) {
-      const within = claimBudget(clock, timeoutMs, 'the read of a version');
-      const snapshot = await within(() =>
+      const withinBudget = claimBudget(clock, timeoutMs, 'the read of a version');
+      const snapshot = await withinBudget(() =>
         documents.get(id).catch((error) => Promise.reject(unavailable(error))),
       );
       const [data, { updateTime, readTime }] = [dataOf(snapshot), snapshot];
@@ -52,7 +52,7 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
     },
     write(id, { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce }, revision) {
       const fields = {
-        v: FORMAT,
+        v: FORMAT_VERSION,
         version,
         state,
         owner,
@@ -63,13 +63,13 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
         nonce,
         // Firestore keeps the update time if a write changes no field. This field changes with every write.
         writtenAt: sdk.FieldValue.serverTimestamp(),
-        expiresAt: timestampAt(sdk, clock.now() + retentionMs + GARBAGE_MARGIN_MS),
+        expiresAt: timestampAt(sdk, clock.now() + retentionMs + TTL_MARGIN_MS),
       };
       const send = () =>
         revision === undefined
           ? documents.create(id, fields)
-          : documents.update(id, fields, at(sdk, revision));
-      return claimBudget(clock, timeoutMs, 'the write of a version')(() => attempt(send));
+          : documents.update(id, fields, versionPrecondition(sdk, revision));
+      return claimBudget(clock, timeoutMs, 'the write of a version')(() => tryWrite(send));
     },
     // Microseconds, like the tokens of claims.
     tokenOf: (revision) => revision.slice(0, -3),
@@ -80,12 +80,12 @@ export function firestoreLatest(firestore: Firestore, options: FirestoreClaimsOp
 function parseRecord(data: DocumentData, path: string): LatestRecord {
   const { v, version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce } = data;
   const isValid =
-    v === FORMAT &&
+    v === FORMAT_VERSION &&
     ['running', 'failed', 'done'].includes(state) &&
     [version, owner, fingerprint, messageId].every((field) => typeof field === 'string') &&
     [leaseMs, retentionMs, nonce].every((field) => Number.isFinite(field));
   if (isValid) return { version, state, owner, fingerprint, messageId, leaseMs, retentionMs, nonce };
   throw storeUnavailable(
-    `The document ${path} is not a newest-wins record of format ${FORMAT}. Upgrade this consumer or delete the document.`,
+    `The document ${path} is not a newest-wins record of format ${FORMAT_VERSION}. Upgrade this consumer or delete the document.`,
   );
 }

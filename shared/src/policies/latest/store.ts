@@ -2,7 +2,7 @@
  * The store of `latest`: one record per key, which is replaced only if its revision is unchanged. Unlike a claim, the
  * record outlives a failed handler, because it must keep older versions from starting.
  */
-import type { Written } from '../../dedup/document-claims.ts';
+import type { WriteResult } from '../../dedup/document-claims.ts';
 import { hashOf } from '../../core/hash.ts';
 
 /** The newest version of a key that has started. */
@@ -38,7 +38,7 @@ export type LatestStore = Readonly<{
    * Replaces the record at `revision`, or creates it if `revision` is undefined. A client that retries by itself may
    * report its own write as `refused`.
    */
-  write(id: string, record: LatestRecord, revision: string | undefined): Promise<Written>;
+  write(id: string, record: LatestRecord, revision: string | undefined): Promise<WriteResult>;
   /** Returns a decimal number that grows with every revision of a record. */
   tokenOf(revision: string): string;
 }>;

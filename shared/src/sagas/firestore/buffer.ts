@@ -8,14 +8,14 @@
 import type { Transaction } from '@google-cloud/firestore';
 import type { StepRecords } from '../step-records.ts';
 
-type Buffer = Readonly<{ transaction: Transaction; writes: (() => unknown)[] }>;
+type WriteBuffer = Readonly<{ transaction: Transaction; writes: (() => unknown)[] }>;
 
-const WRITES: ReadonlySet<unknown> = new Set(['create', 'set', 'update', 'delete']);
+const WRITE_METHODS: ReadonlySet<unknown> = new Set(['create', 'set', 'update', 'delete']);
 
 export function bufferedTransactions(): StepRecords<Transaction>['buffered'] {
-  const buffers = new WeakMap<Transaction, Buffer>();
+  const buffers = new WeakMap<Transaction, WriteBuffer>();
   return async (transaction, work) => {
-    const buffer = buffers.get(transaction) ?? bufferOf(transaction);
+    const buffer = buffers.get(transaction) ?? createWriteBuffer(transaction);
     buffers.set(transaction, buffer);
     buffer.writes.length = 0;
     const { result, isKept } = await work(buffer.transaction);
@@ -25,20 +25,20 @@ export function bufferedTransactions(): StepRecords<Transaction>['buffered'] {
   };
 }
 
-function bufferOf(inner: Transaction): Buffer {
+function createWriteBuffer(inner: Transaction): WriteBuffer {
   const writes: (() => unknown)[] = [];
   const transaction: Transaction = new Proxy(inner, {
     get(target, name) {
       const value: unknown = Reflect.get(target, name, target);
       if (typeof value !== 'function') return value;
-      return (...given: unknown[]): unknown => {
-        if (WRITES.has(name)) {
-          writes.push(() => Reflect.apply(value, target, given));
+      return (...args: unknown[]): unknown => {
+        if (WRITE_METHODS.has(name)) {
+          writes.push(() => Reflect.apply(value, target, args));
           return transaction;
         }
         if (writes.length > 0)
           return Promise.reject(new Error('Firestore transactions require all reads before all writes.'));
-        return Reflect.apply(value, target, given);
+        return Reflect.apply(value, target, args);
       };
     },
   });

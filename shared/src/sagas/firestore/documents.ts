@@ -16,7 +16,7 @@ import type { FirestoreSdk } from '../../firestore/copy.ts';
 import { isTimestamp } from '../../firestore/timestamps.ts';
 
 /** The format version of instances and step records. */
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 
 const STATES: ReadonlySet<unknown> = new Set<SagaState>([
   'running',
@@ -53,9 +53,9 @@ export function instanceFields(
 ): DocumentData {
   const { ref, steps, plan, history, deadlineAtMs, armedAtMs, wakeAtMs, failure, reason, atMs } = instance;
   const { version, startHash, state, data, late, arm, startedAtMs } = instance;
-  const endsMs = isEnded(instance) ? atMs + times.endedRetentionMs : undefined;
+  const expiresAtMs = isEnded(instance) ? atMs + times.endedRetentionMs : undefined;
   return {
-    v: VERSION,
+    v: FORMAT_VERSION,
     consumer: ref.consumer,
     saga: ref.saga,
     id: ref.id,
@@ -77,7 +77,7 @@ export function instanceFields(
     atMs,
     ...sortKeys(instance, shards),
     // Always written, so that the TTL policy never acts on an outdated value.
-    expiresAt: endsMs === undefined ? null : sdk.Timestamp.fromMillis(endsMs),
+    expiresAt: expiresAtMs === undefined ? null : sdk.Timestamp.fromMillis(expiresAtMs),
   };
 }
 
@@ -103,7 +103,7 @@ function stepFields(
 export function instanceOf(snapshot: DocumentSnapshot): Instance | undefined {
   const data = dataOf(snapshot);
   if (data === undefined) return undefined;
-  refuseWrong(snapshot, 'UNREADABLE_SAGA', data, INSTANCE);
+  assertReadable(snapshot, 'UNREADABLE_SAGA', data, INSTANCE_CHECKS);
   const steps = data['steps'] as Readonly<Record<string, DocumentData>>;
   return {
     ref: { consumer: data['consumer'], saga: data['saga'], id: data['id'] },
@@ -111,7 +111,7 @@ export function instanceOf(snapshot: DocumentSnapshot): Instance | undefined {
     startHash: data['startHash'],
     state: data['state'],
     plan: data['plan'],
-    steps: Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, stepIn(step)])),
+    steps: Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, stepStateOf(step)])),
     data: data['data'],
     ...(data['reason'] !== null && { reason: data['reason'] }),
     ...(data['deadlineAtMs'] !== null && { deadlineAtMs: data['deadlineAtMs'] }),
@@ -126,7 +126,7 @@ export function instanceOf(snapshot: DocumentSnapshot): Instance | undefined {
   };
 }
 
-const stepIn = (step: DocumentData): StepState => ({
+const stepStateOf = (step: DocumentData): StepState => ({
   status: step['status'],
   attempt: step['attempt'],
   ...(step['body'] !== null && { body: step['body'] }),
@@ -140,7 +140,7 @@ const stepIn = (step: DocumentData): StepState => ({
 export function recordFields(sdk: FirestoreSdk, record: StepRecord, nowMs: number): DocumentData {
   const { ref, state, reply, code, body } = record;
   return {
-    v: VERSION,
+    v: FORMAT_VERSION,
     consumer: ref.consumer,
     saga: ref.saga,
     id: ref.id,
@@ -158,7 +158,7 @@ export function recordFields(sdk: FirestoreSdk, record: StepRecord, nowMs: numbe
 export function recordOf(snapshot: DocumentSnapshot): StepRecord | undefined {
   const data = dataOf(snapshot);
   if (data === undefined) return undefined;
-  refuseWrong(snapshot, 'UNREADABLE_STEP', data, RECORD);
+  assertReadable(snapshot, 'UNREADABLE_STEP', data, RECORD_CHECKS);
   return {
     ref: { consumer: data['consumer'], saga: data['saga'], id: data['id'], step: data['step'] },
     state: data['state'],
@@ -170,18 +170,18 @@ export function recordOf(snapshot: DocumentSnapshot): StepRecord | undefined {
 
 type Checks = Readonly<Record<string, (value: unknown) => boolean>>;
 
-const isText = (value: unknown): boolean => typeof value === 'string';
+const isString = (value: unknown): boolean => typeof value === 'string';
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
 const isTime = (value: unknown): boolean => typeof value === 'number' && Number.isFinite(value);
-const isFlag = (value: unknown): boolean => typeof value === 'boolean';
+const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const orNull =
   (check: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
     value === null || check(value);
-const shaped =
+const hasShape =
   (checks: Checks) =>
   (value: unknown): boolean =>
-    typeof value === 'object' && value !== null && wrongField(value, checks) === undefined;
+    typeof value === 'object' && value !== null && findInvalidField(value, checks) === undefined;
 const listOf =
   (check: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
@@ -190,73 +190,73 @@ const mapOf =
   (check: (value: unknown) => boolean) =>
   (value: unknown): boolean =>
     typeof value === 'object' && value !== null && Object.values(value).every(check);
-const among =
+const isOneOf =
   (accepted: ReadonlySet<unknown>) =>
   (value: unknown): boolean =>
     accepted.has(value);
 
-const STEP: Checks = {
-  status: among(STATUSES),
+const STEP_CHECKS: Checks = {
+  status: isOneOf(STATUSES),
   attempt: isCount,
-  body: orNull(isText),
+  body: orNull(isString),
   sentAt: orNull(isTimestamp),
   waitMs: orNull(isTime),
-  known: isFlag,
-  reply: orNull(isText),
-  problem: orNull(isText),
+  known: isBoolean,
+  reply: orNull(isString),
+  problem: orNull(isString),
 };
 
-const INSTANCE: Checks = {
-  consumer: isText,
-  saga: isText,
-  id: isText,
+const INSTANCE_CHECKS: Checks = {
+  consumer: isString,
+  saga: isString,
+  id: isString,
   version: isCount,
-  startHash: isText,
-  state: among(STATES),
+  startHash: isString,
+  state: isOneOf(STATES),
   plan: listOf(
-    shaped({
-      name: isText,
-      kind: among(KINDS),
+    hasShape({
+      name: isString,
+      kind: isOneOf(KINDS),
       group: isCount,
-      topic: isText,
+      topic: isString,
       timeoutMs: isTime,
       attempts: isCount,
     }),
   ),
-  steps: mapOf(shaped(STEP)),
-  data: isText,
-  reason: orNull(isText),
+  steps: mapOf(hasShape(STEP_CHECKS)),
+  data: isString,
+  reason: orNull(isString),
   deadlineAtMs: orNull(isTime),
-  late: isFlag,
+  late: isBoolean,
   arm: isCount,
   armedAtMs: orNull(isTime),
   wakeAtMs: orNull(isTime),
-  failure: orNull(shaped({ text: isText, times: isCount })),
-  history: listOf(shaped({ atMs: isTime, event: isText })),
+  failure: orNull(hasShape({ text: isString, times: isCount })),
+  history: listOf(hasShape({ atMs: isTime, event: isString })),
   startedAtMs: isTime,
   atMs: isTime,
 };
 
-const RECORD: Checks = {
-  consumer: isText,
-  saga: isText,
-  id: isText,
-  step: isText,
-  state: among(RECORD_STATES),
-  reply: isText,
-  code: orNull(isText),
-  body: orNull(isText),
+const RECORD_CHECKS: Checks = {
+  consumer: isString,
+  saga: isString,
+  id: isString,
+  step: isString,
+  state: isOneOf(RECORD_STATES),
+  reply: isString,
+  code: orNull(isString),
+  body: orNull(isString),
 };
 
-const wrongField = (value: object, checks: Checks): string | undefined =>
-  Object.entries(checks).find(([name, isRight]) => !isRight(Reflect.get(value, name)))?.[0];
+const findInvalidField = (value: object, checks: Checks): string | undefined =>
+  Object.entries(checks).find(([name, isValid]) => !isValid(Reflect.get(value, name)))?.[0];
 
-function refuseWrong(snapshot: DocumentSnapshot, code: string, data: DocumentData, checks: Checks): void {
-  const field = data['v'] === VERSION ? wrongField(data, checks) : 'v';
+function assertReadable(snapshot: DocumentSnapshot, code: string, data: DocumentData, checks: Checks): void {
+  const field = data['v'] === FORMAT_VERSION ? findInvalidField(data, checks) : 'v';
   if (field === undefined) return;
-  const what =
+  const problem =
     field === 'v'
       ? `it has the unknown format version ${String(data['v'])}`
       : `its field ${field} is missing or invalid`;
-  throw new TransientError(code, `Cannot read document ${snapshot.ref.path}: ${what}.`);
+  throw new TransientError(code, `Cannot read document ${snapshot.ref.path}: ${problem}.`);
 }

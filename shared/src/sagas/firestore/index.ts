@@ -11,16 +11,16 @@ import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
-import { givenProjectOf } from '../../firestore/project.ts';
+import { tryProjectOf } from '../../firestore/project.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { atMost } from '../../firestore/values.ts';
+import { limitResults } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
-import { dueMsOf, SHARDS, someShards } from '../../core/shards.ts';
+import { dueMsOf, DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import { instanceFields, instanceOf, recordFields, recordOf } from './documents.ts';
 import { bufferedTransactions } from './buffer.ts';
 import { instanceId, type SagaRef } from '../instance.ts';
 import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
-import { dueRange, isListed, listRange } from '../sort-keys.ts';
+import { dueRange, matchesQuery, listRange } from '../sort-keys.ts';
 import { stepRecordId, type StepRecords, type StepRef } from '../step-records.ts';
 
 export {
@@ -64,35 +64,35 @@ export function firestoreSagas(
   options: FirestoreSagasOptions = {},
 ): SagaStore<Transaction> {
   checkedFirestore(firestore);
-  checkOptions<FirestoreSagasOptions>(options, { ...CALL_SHAPE, collection: text, shards: someShards });
+  checkOptions<FirestoreSagasOptions>(options, { ...CALL_SHAPE, collection: text, shards: shardCount });
   const sdk = sdkOf(firestore);
-  const { collection = 'pubsub-guarantees-sagas', shards = SHARDS } = options;
+  const { collection = 'pubsub-guarantees-sagas', shards = DEFAULT_SHARDS } = options;
   const calls = boundedCalls(options);
   const instances = checkedFirestore(firestore).collection(collection);
-  const at = (ref: SagaRef) => instances.doc(instanceId(ref));
+  const documentFor = (ref: SagaRef) => instances.doc(instanceId(ref));
 
   // The server's clock minus the local clock, measured by the latest query. It corrects the cutoff for due instances.
   let skewMs = 0;
 
   return {
-    project: () => givenProjectOf(firestore),
+    project: () => tryProjectOf(firestore),
     shards,
     async readIn(transaction, ref) {
-      const snapshot = await transaction.get(at(ref));
+      const snapshot = await transaction.get(documentFor(ref));
       return { instance: instanceOf(snapshot), nowMs: snapshot.readTime.toMillis() };
     },
     writeIn: (transaction, instance) =>
-      void transaction.set(at(instance.ref), instanceFields(sdk, instance, shards, SAGA_TIMES)),
+      void transaction.set(documentFor(instance.ref), instanceFields(sdk, instance, shards, SAGA_TIMES)),
     read: (ref) =>
       calls.call('read of a saga', async () => {
-        const snapshot = await at(ref).get();
+        const snapshot = await documentFor(ref).get();
         return { instance: instanceOf(snapshot), nowMs: snapshot.readTime.toMillis() };
       }),
     due: (consumer, shard, graceMs, limit, after) =>
       calls.call('query of sagas to wake', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs - graceMs);
         const page = inRange(instances, range, limit, after);
-        const { docs, readTime } = atMost(limit, await selectFields(page, 'saga', 'id').get());
+        const { docs, readTime } = limitResults(limit, await selectFields(page, 'saga', 'id').get());
         skewMs = readTime.toMillis() - calls.clock.now();
         const items = docs.map((document) => ({
           ref: { consumer, saga: String(document.get('saga')), id: String(document.get('id')) },
@@ -103,9 +103,14 @@ export function firestoreSagas(
     list: (query) =>
       calls.call('query of sagas', async () => {
         const range = listRange(query);
-        const { docs } = atMost(query.limit, await inRange(instances, range, query.limit, query.after).get());
-        const found = docs.map((document) => instanceOf(document)).filter((one) => one !== undefined);
-        const items = found.filter((instance) => isListed(instance, query));
+        const { docs } = limitResults(
+          query.limit,
+          await inRange(instances, range, query.limit, query.after).get(),
+        );
+        const pageInstances = docs
+          .map((document) => instanceOf(document))
+          .filter((parsed) => parsed !== undefined);
+        const items = pageInstances.filter((instance) => matchesQuery(instance, query));
         return pageOf(docs, range.field, query.limit, items);
       }),
   };
@@ -128,22 +133,23 @@ export function firestoreStepRecords(
   const { collection = 'pubsub-guarantees-saga-steps' } = options;
   const calls = boundedCalls(options);
   const records = checkedFirestore(firestore).collection(collection);
-  const at = (ref: StepRef) => records.doc(stepRecordId(ref));
+  const documentFor = (ref: StepRef) => records.doc(stepRecordId(ref));
 
   return {
-    project: () => givenProjectOf(firestore),
-    readIn: async (transaction, ref) => recordOf(await transaction.get(at(ref))),
+    project: () => tryProjectOf(firestore),
+    readIn: async (transaction, ref) => recordOf(await transaction.get(documentFor(ref))),
     writeIn: (transaction, record) =>
-      void transaction.set(at(record.ref), recordFields(sdk, record, calls.clock.now())),
+      void transaction.set(documentFor(record.ref), recordFields(sdk, record, calls.clock.now())),
     buffered: bufferedTransactions(),
     change: (ref, rule) =>
-      calls.transaction('change of a step record', (alive) =>
+      calls.transaction('change of a step record', (checkDeadline) =>
         firestore.runTransaction(
           async (transaction) => {
-            alive();
-            const { answer, record } = rule(recordOf(await transaction.get(at(ref))));
-            if (record !== undefined) transaction.set(at(ref), recordFields(sdk, record, calls.clock.now()));
-            alive();
+            checkDeadline();
+            const { answer, record } = rule(recordOf(await transaction.get(documentFor(ref))));
+            if (record !== undefined)
+              transaction.set(documentFor(ref), recordFields(sdk, record, calls.clock.now()));
+            checkDeadline();
             return answer;
           },
           { maxAttempts: calls.maxAttempts },

@@ -76,29 +76,29 @@ export function firestoreLocks(
   );
   checkOptions<FirestoreLocksOptions>(options, { field: text });
   const { field = 'lockedBy' } = options;
-  const nameOf = ({ saga, id }: Pick<SagaStep, 'saga' | 'id'>): string => `${saga}/${id}`;
+  const ownerNameOf = ({ saga, id }: Pick<SagaStep, 'saga' | 'id'>): string => `${saga}/${id}`;
 
   return {
     async read(transaction, id, saga) {
-      const own = nameOf(saga);
+      const ownerName = ownerNameOf(saga);
       const snapshot = await transaction.get(collection.doc(id));
       const value: unknown = snapshot.get(field);
       const heldBy = typeof value === 'string' ? value : undefined;
-      const others = heldBy === undefined ? 'free' : 'taken';
-      const status = heldBy === own ? 'mine' : others;
+      const statusIfNotOwner = heldBy === undefined ? 'free' : 'taken';
+      const status = heldBy === ownerName ? 'mine' : statusIfNotOwner;
       return {
         status: snapshot.exists ? status : 'missing',
         snapshot,
         ...(heldBy !== undefined && { heldBy }),
         take() {
           if (!snapshot.exists || status === 'taken') {
-            const what = snapshot.exists ? `is locked by ${heldBy}` : 'does not exist';
+            const problem = snapshot.exists ? `is locked by ${heldBy}` : 'does not exist';
             throw new ConfigError(
               'LOCK_TAKEN',
-              `Document ${snapshot.ref.path} ${what}. Check the lock's status before you call take().`,
+              `Document ${snapshot.ref.path} ${problem}. Check the lock's status before you call take().`,
             );
           }
-          if (status === 'free') transaction.update(snapshot.ref, { [field]: own });
+          if (status === 'free') transaction.update(snapshot.ref, { [field]: ownerName });
         },
         release() {
           if (status === 'mine')
@@ -109,8 +109,8 @@ export function firestoreLocks(
     async heldBy(saga, id) {
       text('saga', saga);
       text('id', id);
-      const locked = selectFields(collection.where(field, '==', nameOf({ saga, id })));
-      const { docs } = await boundedCalls({}).call('query of locks', () => locked.get());
+      const lockedQuery = selectFields(collection.where(field, '==', ownerNameOf({ saga, id })));
+      const { docs } = await boundedCalls({}).call('query of locks', () => lockedQuery.get());
       return docs.map(({ ref }) => ref);
     },
   };

@@ -15,13 +15,13 @@ import type {
 import { TransientError } from '../../core/errors.ts';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
-import { isTimestamp, toTime, toVersion } from '../../firestore/timestamps.ts';
-import { atMost, dataOf } from '../../firestore/values.ts';
+import { isTimestamp, versionToTimestamp, toVersion } from '../../firestore/timestamps.ts';
+import { limitResults, dataOf } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
 import {
-  correlationName,
-  inOrder,
-  rowName,
+  traceDocumentId,
+  sortByCommitTime,
+  traceRowId,
   TRACE_RETENTION_MS,
   type TraceHead,
   type TraceRow,
@@ -34,9 +34,9 @@ export type FirestoreTracesOptions = CallOptions &
     collection?: string;
   }>;
 
-const VERSION = 1;
+const FORMAT_VERSION = 1;
 /** Sorts after every character of a hash. */
-const LAST = '~';
+const RANGE_END = '~';
 
 /**
  * Creates a store for choreography traces in Firestore. Traces expire after 90 days. You remain responsible for
@@ -56,57 +56,58 @@ export function firestoreTraces(
   const { collection = 'pubsub-guarantees-saga-traces' } = options;
   const calls = boundedCalls(options);
   const traces = checkedFirestore(firestore).collection(collection);
-  const at = (correlationId: string) => traces.doc(correlationName(correlationId));
-  const common = (correlationId: string): DocumentData => ({
-    v: VERSION,
+  const headDocument = (correlationId: string) => traces.doc(traceDocumentId(correlationId));
+  const commonFields = (correlationId: string): DocumentData => ({
+    v: FORMAT_VERSION,
     correlationId,
     expiresAt: sdk.Timestamp.fromMillis(Math.ceil(calls.clock.now()) + TRACE_RETENTION_MS),
   });
 
   return {
-    isKnownIn: async (transaction, id) => (await transaction.get(at(id))).exists,
+    isKnownIn: async (transaction, id) => (await transaction.get(headDocument(id))).exists,
     beginIn(transaction, id) {
       const now = sdk.FieldValue.serverTimestamp();
-      const fields = { ...common(id), beganAt: now, openSince: now, end: null, endedAt: null };
-      transaction.set(at(id), fields);
+      const fields = { ...commonFields(id), beganAt: now, openSince: now, end: null, endedAt: null };
+      transaction.set(headDocument(id), fields);
     },
     endIn(transaction, id, end) {
-      const fields = { ...common(id), end, endedAt: sdk.FieldValue.serverTimestamp(), openSince: null };
-      transaction.set(at(id), fields, { merge: true });
+      const fields = { ...commonFields(id), end, endedAt: sdk.FieldValue.serverTimestamp(), openSince: null };
+      transaction.set(headDocument(id), fields, { merge: true });
     },
     writeIn(transaction, row) {
       const { correlationId, consumer, dedupId, causationId, outcome, sent } = row;
-      const own = { consumer, dedupId, causationId: causationId ?? null, outcome, sent: [...sent] };
-      const fields = { ...common(correlationId), ...own, at: sdk.FieldValue.serverTimestamp() };
-      transaction.set(traces.doc(rowName(row)), fields);
+      const rowFields = { consumer, dedupId, causationId: causationId ?? null, outcome, sent: [...sent] };
+      const fields = { ...commonFields(correlationId), ...rowFields, at: sdk.FieldValue.serverTimestamp() };
+      transaction.set(traces.doc(traceRowId(row)), fields);
     },
     read: (id) =>
       calls.call('read of a trace', async () => {
-        const name = correlationName(id);
+        const name = traceDocumentId(id);
         const [head, { docs }] = await Promise.all([
-          at(id).get(),
+          headDocument(id).get(),
           traces
             .where(sdk.FieldPath.documentId(), '>=', `${name}.`)
-            .where(sdk.FieldPath.documentId(), '<', `${name}.${LAST}`)
+            .where(sdk.FieldPath.documentId(), '<', `${name}.${RANGE_END}`)
             .get(),
         ]);
-        return { head: headOf(head), rows: inOrder(docs.map(rowOf)) };
+        return { head: headOf(head), rows: sortByCommitTime(docs.map(rowOf)) };
       }),
     open: (olderMs, limit, after) =>
       calls.call('query of open traces', async () => {
-        const until = sdk.Timestamp.fromMillis(calls.clock.now() - olderMs);
+        const cutoff = sdk.Timestamp.fromMillis(calls.clock.now() - olderMs);
         const query = traces
-          .where('openSince', '<=', until)
+          .where('openSince', '<=', cutoff)
           .orderBy('openSince')
           .orderBy(sdk.FieldPath.documentId())
           .limit(limit);
-        const [version = '', last = ''] = (after ?? '').split('/');
-        const rest = after === undefined ? query : query.startAfter(toTime(sdk, version), last);
-        const { docs } = atMost(limit, await rest.get());
+        const [version = '', lastId = ''] = (after ?? '').split('/');
+        const pageQuery =
+          after === undefined ? query : query.startAfter(versionToTimestamp(sdk, version), lastId);
+        const { docs } = limitResults(limit, await pageQuery.get());
         const items = docs.map((document) => headOf(document)).filter((head) => head !== undefined);
-        const final = docs.at(-1);
-        if (docs.length < limit || final === undefined) return { items };
-        return { items, next: `${toVersion(final.get('openSince') as Timestamp)}/${final.id}` };
+        const lastDocument = docs.at(-1);
+        if (docs.length < limit || lastDocument === undefined) return { items };
+        return { items, next: `${toVersion(lastDocument.get('openSince') as Timestamp)}/${lastDocument.id}` };
       }),
   };
 }
@@ -118,13 +119,13 @@ function headOf(snapshot: DocumentSnapshot): TraceHead | undefined {
   if (data === undefined) return undefined;
   const { v, correlationId, end, beganAt, endedAt } = data;
   const [beganAtMs, endedAtMs] = [millisOf(beganAt), millisOf(endedAt)];
-  const isEnd = end === 'completed' || end === 'compensated';
-  if (v !== VERSION || typeof correlationId !== 'string' || (!isEnd && beganAtMs === undefined))
-    throw unreadable(snapshot);
+  const hasEnded = end === 'completed' || end === 'compensated';
+  if (v !== FORMAT_VERSION || typeof correlationId !== 'string' || (!hasEnded && beganAtMs === undefined))
+    throw unreadableTraceError(snapshot);
   return {
     correlationId,
     ...(beganAtMs !== undefined && { beganAtMs }),
-    ...(isEnd && { end }),
+    ...(hasEnded && { end }),
     ...(endedAtMs !== undefined && { endedAtMs }),
   };
 }
@@ -132,17 +133,17 @@ function headOf(snapshot: DocumentSnapshot): TraceHead | undefined {
 function rowOf(snapshot: DocumentSnapshot): TraceRow {
   const { v, correlationId, consumer, dedupId, causationId, outcome, sent, at } = dataOf(snapshot) ?? {};
   const atMs = millisOf(at);
-  const isWhole =
+  const isValid =
     [correlationId, consumer, dedupId, outcome].every((field) => typeof field === 'string') &&
     (causationId === null || typeof causationId === 'string') &&
     Array.isArray(sent);
-  if (v !== VERSION || !isWhole || atMs === undefined) throw unreadable(snapshot);
+  if (v !== FORMAT_VERSION || !isValid || atMs === undefined) throw unreadableTraceError(snapshot);
   const cause = causationId === null ? {} : { causationId };
   return { correlationId, consumer, dedupId, ...cause, outcome, sent, atMs };
 }
 
-const unreadable = ({ ref }: DocumentSnapshot): TransientError =>
+const unreadableTraceError = ({ ref }: DocumentSnapshot): TransientError =>
   new TransientError(
     'UNREADABLE_TRACE',
-    `Cannot read document ${ref.path}: it is not a trace in format version ${VERSION}.`,
+    `Cannot read document ${ref.path}: it is not a trace in format version ${FORMAT_VERSION}.`,
   );

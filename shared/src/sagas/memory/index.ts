@@ -6,10 +6,10 @@ import { type Clock, systemClock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
 import { checkOptions, clock as aClock, port } from '../../core/options.ts';
 import { MEMORY_PROJECT } from '../../outbox/memory/index.ts';
-import { dueMsOf, SHARDS } from '../../core/shards.ts';
-import { asCommitted, type Instance, instanceId, isEnded } from '../instance.ts';
+import { dueMsOf, DEFAULT_SHARDS } from '../../core/shards.ts';
+import { withCommitTime, type Instance, instanceId, isEnded } from '../instance.ts';
 import { type Page, SAGA_TIMES, type SagaStore } from '../saga-store.ts';
-import { dueRange, isListed, listRange, type Range, sortKeys } from '../sort-keys.ts';
+import { dueRange, matchesQuery, listRange, type Range, sortKeys } from '../sort-keys.ts';
 import { type StepRecord, type StepRecords, stepRecordId } from '../step-records.ts';
 
 /** An in-memory saga store that a test can inspect. */
@@ -26,9 +26,9 @@ export type MemoryStepRecords = StepRecords<MemoryTransaction> &
     forget(record: StepRecord['ref']): void;
   }>;
 
-type Values = Pick<MemoryInbox, 'peek' | 'put'>;
+type InboxStorage = Pick<MemoryInbox, 'peek' | 'put'>;
 
-const values = port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })');
+const checkInbox = port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })');
 
 /**
  * Creates an in-memory saga store for tests. Throws ConfigError for an invalid option.
@@ -38,67 +38,69 @@ const values = port(['peek', 'put'], 'an in-memory inbox, for example memoryInbo
  * const claims = memoryInbox({ clock });
  * const handler = inbox(claims, { publisher, clock })(orchestrator(memorySagas(claims, { clock }), [placeOrder], { topic: 'saga' }));
  */
-export function memorySagas(inbox: Values, options: Readonly<{ clock?: Clock }> = {}): MemorySagas {
-  values('inbox', inbox);
+export function memorySagas(inbox: InboxStorage, options: Readonly<{ clock?: Clock }> = {}): MemorySagas {
+  checkInbox('inbox', inbox);
   checkOptions<{ clock: Clock }>(options, { clock: aClock });
   const { clock = systemClock() } = options;
-  const shards = SHARDS;
-  const known = new Set<string>();
+  const shards = DEFAULT_SHARDS;
+  const storageKeys = new Set<string>();
   const { endedRetentionMs } = SAGA_TIMES;
 
-  const nameOf = (id: string): string => `saga/${id}`;
+  const storageKeyOf = (id: string): string => `saga/${id}`;
   const isExpired = (instance: Instance): boolean =>
     isEnded(instance) && instance.atMs + endedRetentionMs <= clock.now();
-  const alive = (value: unknown): Instance | undefined => {
+  const unlessExpired = (value: unknown): Instance | undefined => {
     const instance = value as Instance | undefined;
     return instance === undefined || isExpired(instance) ? undefined : instance;
   };
-  const all = (): readonly Instance[] =>
-    [...known].map((name) => alive(inbox.peek(name))).filter((instance) => instance !== undefined);
+  const liveInstances = (): readonly Instance[] =>
+    [...storageKeys]
+      .map((name) => unlessExpired(inbox.peek(name)))
+      .filter((instance) => instance !== undefined);
 
   /** Sorts by UTF-8 bytes, as Firestore does. */
-  const inRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Instance]> => {
-    const bytes = (text: string): Buffer => Buffer.from(text);
-    const isIn = (text: string): boolean =>
-      bytes(text).compare(bytes(from)) >= 0 &&
-      bytes(text).compare(bytes(to)) < 0 &&
-      (after === '' || bytes(text).compare(bytes(after)) > 0);
-    const found = all()
+  const queryRange = ({ field, from, to }: Range, limit: number, after = ''): Page<[string, Instance]> => {
+    const toBytes = (text: string): Buffer => Buffer.from(text);
+    const isKeyInRange = (text: string): boolean =>
+      toBytes(text).compare(toBytes(from)) >= 0 &&
+      toBytes(text).compare(toBytes(to)) < 0 &&
+      (after === '' || toBytes(text).compare(toBytes(after)) > 0);
+    const matches = liveInstances()
       .map((instance): [string | null, Instance] => [sortKeys(instance, shards)[field], instance])
-      .filter((pair): pair is [string, Instance] => pair[0] !== null && isIn(pair[0]))
-      .toSorted(([one], [other]) => bytes(one).compare(bytes(other)));
-    const items = found.slice(0, limit);
+      .filter((pair): pair is [string, Instance] => pair[0] !== null && isKeyInRange(pair[0]))
+      .toSorted(([left], [right]) => toBytes(left).compare(toBytes(right)));
+    const items = matches.slice(0, limit);
     const next = items.at(-1)?.[0];
-    return { items, ...(found.length > limit && next !== undefined && { next }) };
+    return { items, ...(matches.length > limit && next !== undefined && { next }) };
   };
 
   return {
     project: () => MEMORY_PROJECT,
     shards,
-    instances: all,
+    instances: liveInstances,
     async readIn(transaction, ref) {
-      const instance = alive(await transaction.get(nameOf(instanceId(ref))));
+      const instance = unlessExpired(await transaction.get(storageKeyOf(instanceId(ref))));
       return { instance, nowMs: clock.now() };
     },
     writeIn(transaction, instance) {
-      const name = nameOf(instanceId(instance.ref));
+      const name = storageKeyOf(instanceId(instance.ref));
       transaction.set(name, (atMs: number) => {
-        known.add(name);
-        return asCommitted(instance, atMs);
+        storageKeys.add(name);
+        return withCommitTime(instance, atMs);
       });
     },
     async read(ref) {
-      return { instance: alive(inbox.peek(nameOf(instanceId(ref)))), nowMs: clock.now() };
+      return { instance: unlessExpired(inbox.peek(storageKeyOf(instanceId(ref)))), nowMs: clock.now() };
     },
     async due(consumer, shard, graceMs, limit, after) {
-      const { items, ...rest } = inRange(dueRange(consumer, shard, clock.now() - graceMs), limit, after);
+      const { items, ...rest } = queryRange(dueRange(consumer, shard, clock.now() - graceMs), limit, after);
       const due = items.map(([text, { ref }]) => ({ ref, wakeAtMs: dueMsOf(text) }));
       return { items: due, ...rest };
     },
     async list(query) {
-      const { items, ...rest } = inRange(listRange(query), query.limit, query.after);
+      const { items, ...rest } = queryRange(listRange(query), query.limit, query.after);
       const instances = items.map(([, instance]) => instance);
-      return { items: instances.filter((instance) => isListed(instance, query)), ...rest };
+      return { items: instances.filter((instance) => matchesQuery(instance, query)), ...rest };
     },
   };
 }
@@ -109,14 +111,14 @@ export function memorySagas(inbox: Values, options: Readonly<{ clock?: Clock }> 
  * @example
  * const records = memoryStepRecords(memoryInbox({ clock }));
  */
-export function memoryStepRecords(inbox: Values): MemoryStepRecords {
-  values('inbox', inbox);
-  const nameOf = (ref: StepRecord['ref']): string => `saga-step/${stepRecordId(ref)}`;
+export function memoryStepRecords(inbox: InboxStorage): MemoryStepRecords {
+  checkInbox('inbox', inbox);
+  const storageKeyOf = (ref: StepRecord['ref']): string => `saga-step/${stepRecordId(ref)}`;
   return {
     project: () => MEMORY_PROJECT,
-    forget: (ref) => inbox.put(nameOf(ref), undefined),
-    readIn: async (transaction, ref) => (await transaction.get(nameOf(ref))) as StepRecord | undefined,
-    writeIn: (transaction, record) => transaction.set(nameOf(record.ref), record),
+    forget: (ref) => inbox.put(storageKeyOf(ref), undefined),
+    readIn: async (transaction, ref) => (await transaction.get(storageKeyOf(ref))) as StepRecord | undefined,
+    writeIn: (transaction, record) => transaction.set(storageKeyOf(record.ref), record),
     async buffered(transaction, work) {
       const writes: (() => void)[] = [];
       const inner: MemoryTransaction = {
@@ -132,8 +134,8 @@ export function memoryStepRecords(inbox: Values): MemoryStepRecords {
       return result;
     },
     async change(ref, rule) {
-      const { answer, record } = rule(inbox.peek(nameOf(ref)) as StepRecord | undefined);
-      if (record !== undefined) inbox.put(nameOf(ref), record);
+      const { answer, record } = rule(inbox.peek(storageKeyOf(ref)) as StepRecord | undefined);
+      if (record !== undefined) inbox.put(storageKeyOf(ref), record);
       return answer;
     },
   };

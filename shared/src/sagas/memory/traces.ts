@@ -3,8 +3,8 @@ import type { Clock } from '../../core/clock.ts';
 import type { MemoryInbox, MemoryTransaction } from '../../dedup/inbox/memory.ts';
 import { checkOptions, clock as aClock, port, required } from '../../core/options.ts';
 import {
-  inOrder,
-  rowName,
+  sortByCommitTime,
+  traceRowId,
   type TraceEnd,
   type TraceHead,
   type TraceRow,
@@ -26,35 +26,35 @@ export function memoryTraces(
   port(['peek', 'put'], 'an in-memory inbox, for example memoryInbox({ clock })')('inbox', inbox);
   checkOptions<typeof options>(options, { clock: required(aClock) });
   const { clock } = options;
-  const correlations = new Set<string>();
+  const correlationIds = new Set<string>();
   const rows = new Map<string, Set<string>>();
-  const began = (id: string): string => `trace-begin/${id}`;
-  const ended = (id: string): string => `trace-end/${id}`;
+  const beginKey = (id: string): string => `trace-begin/${id}`;
+  const endKey = (id: string): string => `trace-end/${id}`;
 
   const headOf = (correlationId: string): TraceHead | undefined => {
-    const beganAtMs = inbox.peek(began(correlationId)) as number | undefined;
-    const end = inbox.peek(ended(correlationId)) as End | undefined;
+    const beganAtMs = inbox.peek(beginKey(correlationId)) as number | undefined;
+    const end = inbox.peek(endKey(correlationId)) as End | undefined;
     if (beganAtMs === undefined && end === undefined) return undefined;
     return { correlationId, ...(beganAtMs !== undefined && { beganAtMs }), ...end };
   };
 
   return {
     async isKnownIn(transaction, id) {
-      const [beginning, end] = [await transaction.get(began(id)), await transaction.get(ended(id))];
+      const [beginning, end] = [await transaction.get(beginKey(id)), await transaction.get(endKey(id))];
       return beginning !== undefined || end !== undefined;
     },
     beginIn: (transaction, id) =>
-      transaction.set(began(id), (atMs: number) => {
-        correlations.add(id);
+      transaction.set(beginKey(id), (atMs: number) => {
+        correlationIds.add(id);
         return atMs;
       }),
     endIn: (transaction, id, end) =>
-      transaction.set(ended(id), (endedAtMs: number): End => {
-        correlations.add(id);
+      transaction.set(endKey(id), (endedAtMs: number): End => {
+        correlationIds.add(id);
         return { end, endedAtMs };
       }),
     writeIn(transaction, row) {
-      const name = `trace-row/${rowName(row)}`;
+      const name = `trace-row/${traceRowId(row)}`;
       transaction.set(name, (atMs: number): TraceRow => {
         const names = rows.get(row.correlationId) ?? new Set<string>();
         rows.set(row.correlationId, names.add(name));
@@ -62,17 +62,17 @@ export function memoryTraces(
       });
     },
     async read(id) {
-      const found = [...(rows.get(id) ?? [])].map((name) => inbox.peek(name) as TraceRow);
-      return { head: headOf(id), rows: inOrder(found) };
+      const traceRows = [...(rows.get(id) ?? [])].map((name) => inbox.peek(name) as TraceRow);
+      return { head: headOf(id), rows: sortByCommitTime(traceRows) };
     },
     async open(olderMs, limit, after) {
-      const heads = [...correlations]
+      const heads = [...correlationIds]
         .map((id) => headOf(id))
         .filter((head): head is TraceHead & { beganAtMs: number } => head?.beganAtMs !== undefined)
         .filter(({ end, beganAtMs }) => end === undefined && beganAtMs <= clock.now() - olderMs)
         .map((head) => ({ head, token: `${String(head.beganAtMs).padStart(16, '0')}/${head.correlationId}` }))
         .filter(({ token }) => after === undefined || token > after)
-        .toSorted((one, other) => (one.token < other.token ? -1 : 1));
+        .toSorted((left, right) => (left.token < right.token ? -1 : 1));
       const page = heads.slice(0, limit);
       const next = heads.length > limit ? page.at(-1)?.token : undefined;
       return { items: page.map(({ head }) => head), ...(next !== undefined && { next }) };

@@ -12,8 +12,8 @@ import type { PostgresPool, Statement } from '../../postgres/connection.ts';
 import { checkIdentifier, quote } from '../../postgres/names.ts';
 import { checkPool } from '../../postgres/pool.ts';
 import { openSchema } from '../../postgres/schema.ts';
-import { VERSION } from './instances.ts';
-import { EXPIRING, SAGA_TABLES, SAGAS_VERSION } from './tables.ts';
+import { FORMAT_VERSION } from './instances.ts';
+import { EXPIRING_TABLES, SAGA_TABLES, SAGAS_VERSION } from './tables.ts';
 
 export type PostgresSagasOptions = Readonly<{
   /** The schema that contains the tables (default `sagas`). */
@@ -31,7 +31,7 @@ export type PostgresSagasOptions = Readonly<{
   log?: Log;
 }>;
 
-export type SagaCalls = Readonly<{
+export type SagaStoreSetup = Readonly<{
   schema: string;
   /** The quoted schema name. */
   s: string;
@@ -44,10 +44,10 @@ export type SagaCalls = Readonly<{
   cleanup: Cleanup;
 }>;
 
-const LIMIT_MS = 5_000;
+const DEFAULT_CALL_TIMEOUT_MS = 5_000;
 
 /** Throws ConfigError for an invalid option. */
-export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): SagaCalls {
+export function setUpSagaStore(pool: PostgresPool, options: PostgresSagasOptions): SagaStoreSetup {
   checkPool(pool);
   checkOptions<PostgresSagasOptions>(options, {
     schema: checkIdentifier,
@@ -58,29 +58,32 @@ export function sagaCalls(pool: PostgresPool, options: PostgresSagasOptions): Sa
   });
   const { defaultSchema, table } = SAGA_TABLES;
   const { schema = defaultSchema, projectId, clock = systemClock(), log = consoleLog() } = options;
-  const limitMs = options.callTimeout === undefined ? LIMIT_MS : toMilliseconds(options.callTimeout);
-  const s = quote(schema);
-  const { query, begin } = openSchema(pool, clock, limitMs, {
+  const callTimeoutMs =
+    options.callTimeout === undefined ? DEFAULT_CALL_TIMEOUT_MS : toMilliseconds(options.callTimeout);
+  const quotedSchema = quote(schema);
+  const { query, begin } = openSchema(pool, clock, callTimeoutMs, {
     schema,
     table,
     oldest: 1,
     current: SAGAS_VERSION,
   });
   // A row of another format stays, because only that format's code knows when it expires.
-  const statements = EXPIRING.map(
-    (name) => `with x as (delete from ${s}.${name} where id = any (array(select id from ${s}.${name}
-        where expires_ms < (select ${s}.saga_now_ms()) and v = ${VERSION}
+  const statements = EXPIRING_TABLES.map(
+    (
+      name,
+    ) => `with x as (delete from ${quotedSchema}.${name} where id = any (array(select id from ${quotedSchema}.${name}
+        where expires_ms < (select ${quotedSchema}.saga_now_ms()) and v = ${FORMAT_VERSION}
         order by expires_ms limit $1 for update skip locked)) returning 1)
       select count(*)::text as answer from x`,
   );
   return {
     schema,
-    s,
+    s: quotedSchema,
     clock,
     projectId,
     query,
     // A lock wait ends before the call timeout, so it is retried as contention.
-    begin: () => begin({ timeoutMs: limitMs, lockTimeoutMs: limitMs / 2 }),
+    begin: () => begin({ timeoutMs: callTimeoutMs, lockTimeoutMs: callTimeoutMs / 2 }),
     cleanup: expiryCleanup({ query, clock, log, event: 'saga_tidy_failed', statements }),
   };
 }

@@ -3,42 +3,48 @@
  * never overwritten.
  */
 import { TransientError } from '../../core/errors.ts';
-import { asCommitted, type Instance, type SagaState, type StepState, type StepStatus } from '../instance.ts';
+import {
+  withCommitTime,
+  type Instance,
+  type SagaState,
+  type StepState,
+  type StepStatus,
+} from '../instance.ts';
 import type { StepRecord, StepRecordState } from '../step-records.ts';
 
 /** The format version of instances and step records. */
-export const VERSION = 1;
+export const FORMAT_VERSION = 1;
 
 type Check = (value: unknown) => boolean;
 type Checks<Shape> = Readonly<Record<keyof Shape, Check>>;
 
-const isText: Check = (value) => typeof value === 'string';
+const isString: Check = (value) => typeof value === 'string';
 const isCount: Check = (value) => Number.isSafeInteger(value) && Number(value) >= 0;
 const isTime: Check = (value) => typeof value === 'number' && Number.isFinite(value);
 const isObject: Check = (value) => typeof value === 'object' && value !== null;
 const isTrue: Check = (value) => value === true;
-const orNone =
+const optional =
   (check: Check): Check =>
   (value) =>
     value === undefined || check(value);
-const among =
+const isOneOf =
   <Value extends string>(...accepted: readonly Value[]): Check =>
   (value) =>
-    accepted.some((one) => one === value);
+    accepted.some((candidate) => candidate === value);
 const listOf =
   (check: Check): Check =>
   (value) =>
     Array.isArray(value) && value.every(check);
-const shaped =
+const hasShape =
   <Shape>(checks: Checks<Shape>): Check =>
   (value) =>
-    isObject(value) && wrongField(value as object, checks) === undefined;
+    isObject(value) && findInvalidField(value as object, checks) === undefined;
 
-const wrongField = <Shape>(value: object, checks: Checks<Shape>): string | undefined =>
-  Object.entries<Check>(checks).find(([name, isRight]) => !isRight(Reflect.get(value, name)))?.[0];
+const findInvalidField = <Shape>(value: object, checks: Checks<Shape>): string | undefined =>
+  Object.entries<Check>(checks).find(([name, isValid]) => !isValid(Reflect.get(value, name)))?.[0];
 
-const STEP: Checks<StepState> = {
-  status: among<StepStatus>(
+const STEP_CHECKS: Checks<StepState> = {
+  status: isOneOf<StepStatus>(
     'idle',
     'skipped',
     'doing',
@@ -49,60 +55,71 @@ const STEP: Checks<StepState> = {
     'undone',
   ),
   attempt: isCount,
-  body: orNone(isText),
-  sentAtMs: orNone((value) => value === 'commit' || isTime(value)),
-  waitMs: orNone(isTime),
-  known: orNone(isTrue),
-  reply: orNone(isText),
-  problem: orNone(isText),
+  body: optional(isString),
+  sentAtMs: optional((value) => value === 'commit' || isTime(value)),
+  waitMs: optional(isTime),
+  known: optional(isTrue),
+  reply: optional(isString),
+  problem: optional(isString),
 };
 
-const INSTANCE: Checks<Instance> = {
-  ref: shaped<Instance['ref']>({ consumer: isText, saga: isText, id: isText }),
+const INSTANCE_CHECKS: Checks<Instance> = {
+  ref: hasShape<Instance['ref']>({ consumer: isString, saga: isString, id: isString }),
   version: isCount,
-  startHash: isText,
-  state: among<SagaState>('running', 'compensating', 'completed', 'compensated'),
+  startHash: isString,
+  state: isOneOf<SagaState>('running', 'compensating', 'completed', 'compensated'),
   plan: listOf(
-    shaped<Instance['plan'][number]>({
-      name: isText,
-      kind: among('begun', 'compensable', 'pivot', 'retriable'),
+    hasShape<Instance['plan'][number]>({
+      name: isString,
+      kind: isOneOf('begun', 'compensable', 'pivot', 'retriable'),
       group: isCount,
-      topic: isText,
+      topic: isString,
       timeoutMs: isTime,
       attempts: isCount,
     }),
   ),
-  steps: (value) => isObject(value) && Object.values(value as object).every(shaped(STEP)),
-  data: isText,
-  reason: orNone(isText),
-  deadlineAtMs: orNone(isTime),
-  late: orNone(isTrue),
+  steps: (value) => isObject(value) && Object.values(value as object).every(hasShape(STEP_CHECKS)),
+  data: isString,
+  reason: optional(isString),
+  deadlineAtMs: optional(isTime),
+  late: optional(isTrue),
   arm: isCount,
-  armedAtMs: orNone(isTime),
-  wakeAtMs: orNone(isTime),
-  failure: orNone(shaped<NonNullable<Instance['failure']>>({ text: isText, times: isCount })),
+  armedAtMs: optional(isTime),
+  wakeAtMs: optional(isTime),
+  failure: optional(hasShape<NonNullable<Instance['failure']>>({ text: isString, times: isCount })),
   history: listOf(
-    shaped<Instance['history'][number]>({
+    hasShape<Instance['history'][number]>({
       atMs: isTime,
-      event: isText,
-      id: orNone(isText),
-      answer: orNone(isText),
+      event: isString,
+      id: optional(isString),
+      answer: optional(isString),
     }),
   ),
   startedAtMs: isTime,
   atMs: isTime,
 };
 
-const STATE = among<StepRecordState>('started', 'done', 'refused', 'cancelled', 'undoing', 'undone');
+const isRecordState = isOneOf<StepRecordState>(
+  'started',
+  'done',
+  'refused',
+  'cancelled',
+  'undoing',
+  'undone',
+);
 
 export type StoredInstance = Readonly<{ id: string; v: number; writtenMs: number; instance: unknown }>;
 
 /** Throws TransientError `UNREADABLE_SAGA`. */
 export function instanceOf({ id, v, writtenMs, instance }: StoredInstance): Instance {
   const field =
-    v !== VERSION ? 'v' : isObject(instance) ? wrongField(instance as object, INSTANCE) : 'instance';
-  if (field !== undefined) throw unreadable('UNREADABLE_SAGA', `the saga ${id}`, field, v);
-  return asCommitted(instance as Instance, writtenMs);
+    v !== FORMAT_VERSION
+      ? 'v'
+      : isObject(instance)
+        ? findInvalidField(instance as object, INSTANCE_CHECKS)
+        : 'instance';
+  if (field !== undefined) throw unreadableRowError('UNREADABLE_SAGA', `the saga ${id}`, field, v);
+  return withCommitTime(instance as Instance, writtenMs);
 }
 
 export type StoredStep = Readonly<{
@@ -121,8 +138,13 @@ export type StoredStep = Readonly<{
 /** Throws TransientError `UNREADABLE_STEP`. */
 export function recordOf(stored: StoredStep): StepRecord {
   const { id, v, consumer, saga, sagaId, step, state, reply, code, body } = stored;
-  if (v !== VERSION || !STATE(state))
-    throw unreadable('UNREADABLE_STEP', `the step record ${id}`, v === VERSION ? 'state' : 'v', v);
+  if (v !== FORMAT_VERSION || !isRecordState(state))
+    throw unreadableRowError(
+      'UNREADABLE_STEP',
+      `the step record ${id}`,
+      v === FORMAT_VERSION ? 'state' : 'v',
+      v,
+    );
   return {
     ref: { consumer, saga, id: sagaId, step },
     state: state as StepRecordState,
@@ -132,15 +154,15 @@ export function recordOf(stored: StoredStep): StepRecord {
   };
 }
 
-function unreadable(
+function unreadableRowError(
   code: 'UNREADABLE_SAGA' | 'UNREADABLE_STEP',
-  which: string,
+  subject: string,
   field: string,
   version: number,
 ): TransientError {
-  const what =
+  const problem =
     field === 'v'
       ? `it has the unknown format version ${version}`
       : `its field ${field} is missing or invalid`;
-  return new TransientError(code, `Cannot read ${which}: ${what}.`);
+  return new TransientError(code, `Cannot read ${subject}: ${problem}.`);
 }

@@ -11,16 +11,16 @@ import { quote } from '../../postgres/names.ts';
 
 export const SAGAS_VERSION = 1;
 
-const STORAGE = `with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
+const STORAGE_PARAMETERS = `with (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
   autovacuum_vacuum_cost_delay = 0)`;
 
 function sagaTables(name: string): readonly string[] {
-  const s = quote(name);
+  const quotedSchema = quote(name);
   return [
-    `create function ${s}.saga_now_ms() returns bigint language sql volatile as $$
+    `create function ${quotedSchema}.saga_now_ms() returns bigint language sql volatile as $$
       select floor(extract(epoch from clock_timestamp()) * 1000)::bigint
     $$`,
-    `create table ${s}.saga (
+    `create table ${quotedSchema}.saga (
       id text collate "C" primary key,
       v smallint not null default 1,
       consumer text not null,
@@ -34,11 +34,11 @@ function sagaTables(name: string): readonly string[] {
       wake text collate "C",
       by_state text collate "C" not null,
       expires_ms bigint
-    ) ${STORAGE}`,
-    `create index saga_wake on ${s}.saga (wake) where wake is not null`,
-    `create index saga_by_state on ${s}.saga (by_state)`,
-    `create index saga_expiry on ${s}.saga (expires_ms) where expires_ms is not null`,
-    `create table ${s}.saga_step (
+    ) ${STORAGE_PARAMETERS}`,
+    `create index saga_wake on ${quotedSchema}.saga (wake) where wake is not null`,
+    `create index saga_by_state on ${quotedSchema}.saga (by_state)`,
+    `create index saga_expiry on ${quotedSchema}.saga (expires_ms) where expires_ms is not null`,
+    `create table ${quotedSchema}.saga_step (
       id text collate "C" primary key,
       v smallint not null default 1,
       consumer text not null,
@@ -51,9 +51,9 @@ function sagaTables(name: string): readonly string[] {
       body text,
       written_ms bigint not null,
       expires_ms bigint not null
-    ) ${STORAGE}`,
-    `create index saga_step_expiry on ${s}.saga_step (expires_ms)`,
-    `create table ${s}.saga_trace (
+    ) ${STORAGE_PARAMETERS}`,
+    `create index saga_step_expiry on ${quotedSchema}.saga_step (expires_ms)`,
+    `create table ${quotedSchema}.saga_trace (
       id text collate "C" primary key,
       v smallint not null default 1,
       correlation_id text not null,
@@ -61,10 +61,10 @@ function sagaTables(name: string): readonly string[] {
       ended_ms bigint,
       ending text check (ending in ('completed', 'compensated')),
       expires_ms bigint not null
-    ) ${STORAGE}`,
-    `create index saga_trace_open on ${s}.saga_trace (began_ms, id) where ending is null and began_ms is not null`,
-    `create index saga_trace_expiry on ${s}.saga_trace (expires_ms)`,
-    `create table ${s}.saga_trace_row (
+    ) ${STORAGE_PARAMETERS}`,
+    `create index saga_trace_open on ${quotedSchema}.saga_trace (began_ms, id) where ending is null and began_ms is not null`,
+    `create index saga_trace_expiry on ${quotedSchema}.saga_trace (expires_ms)`,
+    `create table ${quotedSchema}.saga_trace_row (
       id text collate "C" primary key,
       v smallint not null default 1,
       trace text collate "C" not null,
@@ -76,20 +76,20 @@ function sagaTables(name: string): readonly string[] {
       at_ms bigint not null,
       expires_ms bigint not null
     )`,
-    `create index saga_trace_row_trace on ${s}.saga_trace_row (trace)`,
-    `create index saga_trace_row_expiry on ${s}.saga_trace_row (expires_ms)`,
+    `create index saga_trace_row_trace on ${quotedSchema}.saga_trace_row (trace)`,
+    `create index saga_trace_row_expiry on ${quotedSchema}.saga_trace_row (expires_ms)`,
   ];
 }
 
 /** The tables whose rows expire. */
-export const EXPIRING = ['saga', 'saga_step', 'saga_trace', 'saga_trace_row'] as const;
+export const EXPIRING_TABLES = ['saga', 'saga_step', 'saga_trace', 'saga_trace_row'] as const;
 
 export const SAGA_TABLES: StoreTables = {
   defaultSchema: 'sagas',
   table: 'saga_version',
   migrations: (schema) => [{ version: SAGAS_VERSION, statements: sagaTables(schema) }],
   privileges: {
-    tables: Object.fromEntries(EXPIRING.map((table) => [table, READ_WRITE])),
+    tables: Object.fromEntries(EXPIRING_TABLES.map((table) => [table, READ_WRITE])),
     functions: ['saga_now_ms'],
   },
 };

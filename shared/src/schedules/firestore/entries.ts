@@ -13,7 +13,7 @@ import {
   type EntryState,
   expiresAtMs,
   type LedgerTimes,
-  type Run,
+  type PublishLease,
   type Version,
 } from '../entry.ts';
 import { decodeBurst, encodeBurst, isStoredBurst } from './burst-field.ts';
@@ -46,7 +46,7 @@ export function fieldsOf(
 ): DocumentData {
   const { ref, version, floor, state, generation, attempt, dueTimeMs, delayed, firing, atMs } = entry;
   const { inFlight = [], tried, burstDeadlineMs, burst } = entry;
-  const endsMs = expiresAtMs(entry, times);
+  const expiryMs = expiresAtMs(entry, times);
   return {
     v: VERSION,
     consumer: ref.consumer,
@@ -70,7 +70,7 @@ export function fieldsOf(
     at: timestampAt(sdk, atMs),
     ...sortKeys(id, entry, times, shards),
     // Always written, so that a TTL policy cannot act on the expiry of a replaced entry.
-    expiresAt: endsMs === undefined ? null : timestampAt(sdk, endsMs),
+    expiresAt: expiryMs === undefined ? null : timestampAt(sdk, expiryMs),
   };
 }
 
@@ -78,8 +78,8 @@ export function fieldsOf(
 export function entryOf(snapshot: StoredDocument): Entry | undefined {
   const data = dataOf(snapshot);
   if (data === undefined) return undefined;
-  const wrong = wrongField(data);
-  if (wrong !== undefined) throw unreadable(snapshot, wrong);
+  const problem = describeInvalidField(data);
+  if (problem !== undefined) throw unreadableEntryError(snapshot, problem);
   return {
     ref: {
       consumer: data['consumer'],
@@ -105,14 +105,14 @@ export function entryOf(snapshot: StoredDocument): Entry | undefined {
 
 export const millisOf = (time: Timestamp): number => time.toMillis();
 
-function wrongField(data: DocumentData): string | undefined {
+function describeInvalidField(data: DocumentData): string | undefined {
   if (data['v'] !== VERSION) return describeVersion(data['v'], VERSION);
   const isPending = ['unscheduled', 'scheduled', 'firing'].includes(data['state']);
   const checks: Readonly<Record<string, boolean>> = {
     consumer: typeof data['consumer'] === 'string',
     source: typeof data['source'] === 'string',
-    key: isTextOrNull(data['key']),
-    identity: isTextOrNull(data['identity']),
+    key: isStringOrNull(data['key']),
+    identity: isStringOrNull(data['identity']),
     state: STATES.has(data['state']),
     version: isVersion(data['version']),
     floor: data['floor'] === null || isVersion(data['floor']),
@@ -127,21 +127,21 @@ function wrongField(data: DocumentData): string | undefined {
     token: data['state'] === 'firing' ? typeof data['token'] === 'string' : data['token'] === null,
     until: data['state'] === 'firing' ? isTimestamp(data['until']) : data['until'] === null,
     inFlight: Array.isArray(data['inFlight']) && data['inFlight'].every(isRun),
-    tried: data['tried'] === null || isTried(data['tried']),
+    tried: data['tried'] === null || isFailedSweepRecord(data['tried']),
     at: isTimestamp(data['at']),
   };
-  const wrong = Object.entries(checks).find(([, isRight]) => !isRight)?.[0];
-  return wrong === undefined ? undefined : `its field ${wrong} is invalid`;
+  const invalidField = Object.entries(checks).find(([, isValid]) => !isValid)?.[0];
+  return invalidField === undefined ? undefined : `its field ${invalidField} is invalid`;
 }
 
-const isTextOrNull = (value: unknown): boolean => value === null || typeof value === 'string';
+const isStringOrNull = (value: unknown): boolean => value === null || typeof value === 'string';
 
-function isRun(value: unknown): value is Run {
-  const { token, untilMs } = (value ?? {}) as Partial<Record<keyof Run, unknown>>;
+function isRun(value: unknown): value is PublishLease {
+  const { token, untilMs } = (value ?? {}) as Partial<Record<keyof PublishLease, unknown>>;
   return typeof token === 'string' && Number.isFinite(untilMs);
 }
 
-function isTried(value: unknown): value is Entry['tried'] {
+function isFailedSweepRecord(value: unknown): value is Entry['tried'] {
   const { times, atMs } = (value ?? {}) as Partial<Record<'times' | 'atMs', unknown>>;
   return Number.isSafeInteger(times) && Number.isFinite(atMs);
 }
@@ -155,9 +155,9 @@ function delayedOf(snapshot: StoredDocument, bytes: Uint8Array) {
   try {
     return decodeDelayed(bytes);
   } catch (error) {
-    throw unreadable(snapshot, textOf(error));
+    throw unreadableEntryError(snapshot, textOf(error));
   }
 }
 
-const unreadable = (snapshot: StoredDocument, text: string): TransientError =>
+const unreadableEntryError = (snapshot: StoredDocument, text: string): TransientError =>
   new TransientError('UNREADABLE_ENTRY', `Cannot read the schedule document ${snapshot.ref.path}: ${text}`);

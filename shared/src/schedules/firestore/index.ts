@@ -9,22 +9,22 @@
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { toMilliseconds, type Duration } from '../../core/duration.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
-import { isRefused } from '../../firestore/errors.ts';
+import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
-import { at, toVersion } from '../../firestore/timestamps.ts';
+import { versionPrecondition, toVersion } from '../../firestore/timestamps.ts';
 import { oldSchedules } from '../../firestore/unmigrated.ts';
 import { selectFields } from '../../firestore/select.ts';
-import { atMost, countMatches } from '../../firestore/values.ts';
+import { limitResults, countMatches } from '../../firestore/values.ts';
 import { withMigrationCheck } from '../../core/unmigrated.ts';
-import { dueMsOf, dueText, SHARDS, someShards } from '../../core/shards.ts';
+import { dueMsOf, dueIndexKey, DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import { entryOf, fieldsOf, millisOf } from './entries.ts';
 import { LEDGER_TIMES, type TransactionalLedger } from '../ledger.ts';
-import { dueRange, isListed, listRange, pendingRange } from '../sort-keys.ts';
+import { dueRange, matchesDueFilter, listRange, pendingRange } from '../sort-keys.ts';
 import {
   checkOptions,
   durationFrom,
-  keptFor,
+  retentionFrom,
   text,
   transaction as aTransaction,
 } from '../../core/options.ts';
@@ -51,7 +51,7 @@ export type FirestoreLedgerOptions = CallOptions &
   }>;
 
 /** Pub/Sub's longest message retention: https://cloud.google.com/pubsub/quotas#resource_limits */
-const SHORTEST_RETENTION = '31d';
+const MIN_RETENTION = '31d';
 
 /**
  * Stores schedules in Firestore. You create and terminate the client. Throws ConfigError for an invalid option.
@@ -67,16 +67,16 @@ export function firestoreLedger(
   checkOptions<FirestoreLedgerOptions>(options, {
     ...CALL_SHAPE,
     collection: text,
-    retention: keptFor(SHORTEST_RETENTION),
+    retention: retentionFrom(MIN_RETENTION),
     lostAfter: durationFrom('1s'),
-    shards: someShards,
+    shards: shardCount,
   });
   const sdk = sdkOf(firestore);
   const {
     collection = 'pubsub-guarantees-schedules',
     retention = '32d',
     lostAfter = '10m',
-    shards = SHARDS,
+    shards = DEFAULT_SHARDS,
   } = options;
   const calls = boundedCalls(options);
   const endedRetentionMs = toMilliseconds(retention, 'retention');
@@ -89,14 +89,14 @@ export function firestoreLedger(
   const ledger: TransactionalLedger<Transaction> = {
     times,
     change: (id, rule) =>
-      calls.transaction('change of a schedule', (alive) =>
+      calls.transaction('change of a schedule', (checkDeadline) =>
         firestore.runTransaction(
           async (transaction) => {
-            alive();
+            checkDeadline();
             const { entry, nowMs } = await ledger.readIn(transaction, id);
             const decision = rule(entry, nowMs);
             if (decision.entry !== undefined) ledger.writeIn(transaction, id, decision.entry);
-            alive();
+            checkDeadline();
             return decision;
           },
           { maxAttempts: calls.maxAttempts },
@@ -119,7 +119,7 @@ export function firestoreLedger(
       calls.call('query of schedules to look at', async () => {
         const range = dueRange(consumer, shard, calls.clock.now() + skewMs);
         const page = selectFields(inRange(entries, range, limit, after), range.field);
-        const { docs, readTime } = atMost(limit, await page.get());
+        const { docs, readTime } = limitResults(limit, await page.get());
         skewMs = millisOf(readTime) - calls.clock.now();
         const items = docs.map((document) => ({
           id: document.id,
@@ -131,10 +131,12 @@ export function firestoreLedger(
     async defer({ id, version }, consumer, untilMs) {
       try {
         await calls.call('write of a schedule', () =>
-          entries.doc(id).update({ sweep: dueText(id, consumer, untilMs, shards) }, at(sdk, version)),
+          entries
+            .doc(id)
+            .update({ sweep: dueIndexKey(id, consumer, untilMs, shards) }, versionPrecondition(sdk, version)),
         );
       } catch (error) {
-        if (!isRefused(error)) throw error;
+        if (!isPreconditionFailure(error)) throw error;
       }
     },
     pending: (consumer) =>
@@ -145,13 +147,16 @@ export function firestoreLedger(
     list: (query) =>
       calls.call('query of schedules', async () => {
         const range = listRange(query);
-        const { docs } = atMost(query.limit, await inRange(entries, range, query.limit, query.after).get());
-        const found = docs.map((document) => entryOf(document)).filter((entry) => entry !== undefined);
+        const { docs } = limitResults(
+          query.limit,
+          await inRange(entries, range, query.limit, query.after).get(),
+        );
+        const pageEntries = docs.map((document) => entryOf(document)).filter((entry) => entry !== undefined);
         return pageOf(
           docs,
           range.field,
           query.limit,
-          found.filter((entry) => isListed(entry, query)),
+          pageEntries.filter((entry) => matchesDueFilter(entry, query)),
         );
       }),
   };

@@ -24,15 +24,15 @@ export type Fault =
 
 export type NetworkFault = Exclude<Fault, { kind: 'crash' }>;
 
-/** Creates the error for a failed request. `how` is a short description. */
-export type Lost = (how: string) => Error;
+/** Creates the error for a failed request. `description` is a short description. */
+export type FailureErrorFactory = (description: string) => Error;
 
 /** Runs one request with its fault. If the fault is `undefined`, the request runs immediately. */
 export async function send<Value>(
   clock: Clock,
   fault: NetworkFault | undefined,
   apply: () => Promise<Value>,
-  lost: Lost,
+  createError: FailureErrorFactory,
 ): Promise<Value> {
   if (fault === undefined) return apply();
   switch (fault.kind) {
@@ -43,13 +43,13 @@ export async function send<Value>(
       return value;
     }
     case 'refused':
-      throw lost('the request was lost');
+      throw createError('the request was lost');
     case 'reply lost':
       await apply();
-      throw lost('the reply was lost');
+      throw createError('the reply was lost');
     case 'delayed':
       applyLater(clock, fault.byMs, apply);
-      throw lost('the request is on its way');
+      throw createError('the request is on its way');
     case 'repeated':
       await apply();
       return apply();
@@ -65,18 +65,18 @@ function applyLater(clock: Clock, milliseconds: number, apply: () => Promise<unk
 }
 
 /** Returns the listed faults in order, and starts again after the last one. */
-export function inTurn<One>(faults: readonly One[]): () => One | undefined {
+export function cycleFaults<One>(faults: readonly One[]): () => One | undefined {
   let calls = 0;
   return () => faults[(calls += 1) % faults.length];
 }
 
 /** Faults at named calls: `{ 'commit 2': fault }` is the second call whose name is `commit`. */
-export function atCalls<One>(faults: Readonly<Record<string, One>>): (name: string) => One | undefined {
+export function faultsByCall<One>(faults: Readonly<Record<string, One>>): (name: string) => One | undefined {
   const calls = new Map<string, number>();
   return (name) => {
-    const nth = (calls.get(name) ?? 0) + 1;
-    calls.set(name, nth);
-    return faults[`${name} ${nth}`];
+    const callNumber = (calls.get(name) ?? 0) + 1;
+    calls.set(name, callNumber);
+    return faults[`${name} ${callNumber}`];
   };
 }
 

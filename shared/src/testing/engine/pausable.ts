@@ -8,19 +8,19 @@ export type PausableClock = Clock & Readonly<{ pause(): void; resume(): void }>;
 
 export function pausable(clock: Clock): PausableClock {
   let isPaused = false;
-  const late = new Set<() => void>();
+  const overdueTimers = new Set<() => void>();
   return {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
     after(milliseconds, callback) {
       const fire = (): void => {
-        if (isPaused) late.add(fire);
+        if (isPaused) overdueTimers.add(fire);
         else callback();
       };
       const cancel = clock.after(milliseconds, fire);
       return () => {
         cancel();
-        late.delete(fire);
+        overdueTimers.delete(fire);
       };
     },
     pause: () => {
@@ -29,7 +29,7 @@ export function pausable(clock: Clock): PausableClock {
     resume: () => {
       isPaused = false;
       // The process may die in one of these timers; the others then stay late.
-      for (const fire of late) if (!isPaused && late.delete(fire)) fire();
+      for (const fire of overdueTimers) if (!isPaused && overdueTimers.delete(fire)) fire();
     },
   };
 }

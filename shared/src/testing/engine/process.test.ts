@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { sleep } from '../../core/clock.ts';
 import { virtualClock } from '../virtual-clock.ts';
 import { supervise } from '../../fixtures/supervisor.ts';
-import { atCalls, type Fault } from './faults.ts';
+import { faultsByCall, type Fault } from './faults.ts';
 import { type Plan, startProcess } from './process.ts';
 import { through } from '../../fixtures/through.ts';
 
@@ -29,7 +29,7 @@ function started(plan: Partial<Plan> = {}) {
   return { clock, process, applied, heard, ask };
 }
 
-const withFault = (fault: Fault) => started({ faultOf: atCalls({ 'write 1': fault }) });
+const withFault = (fault: Fault) => started({ faultOf: faultsByCall({ 'write 1': fault }) });
 
 const faults: readonly (readonly [Fault, applied: number, heard: readonly string[], later: number])[] = [
   [{ kind: 'none' }, 1, ['write is answer 1'], 1],
@@ -78,7 +78,7 @@ test('a crashed process does not receive the error of a failed request', async (
 
 test('after a pause, a process receives replies and errors before its overdue timers fire', async () => {
   const { clock, process, heard, ask } = started({
-    faultOf: atCalls<Fault>({ 'bad 1': { kind: 'reply lost' } }),
+    faultOf: faultsByCall<Fault>({ 'bad 1': { kind: 'reply lost' } }),
   });
   void ask('good', 10);
   void ask('bad', 20);

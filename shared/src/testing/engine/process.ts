@@ -20,7 +20,7 @@ export type Plan<Request extends string = string> = Readonly<{
   /** Called once when the process dies, for example to start a replacement. */
   died?(): void;
   /** The error of a request that was refused, or of which the reply was lost. */
-  lost(request: Request, how: string): Error;
+  lost(request: Request, description: string): Error;
 }>;
 
 export type Process<Request extends string = string> = Readonly<{
@@ -46,12 +46,12 @@ export function startProcess<Request extends string = string>(
   /** A promise that every await of the process also waits for. */
   let paused: Promise<void> | undefined;
   let isAlive = true;
-  const own = pausable(clock);
+  const processClock = pausable(clock);
 
   const crash = (): void => {
     if (!isAlive) return;
     isAlive = false;
-    own.pause();
+    processClock.pause();
     paused = new Promise(() => {});
     plan.died?.();
   };
@@ -62,21 +62,22 @@ export function startProcess<Request extends string = string>(
   const awake = async (): Promise<void> => {
     while (paused !== undefined) await paused;
   };
-  const fate = async <Value>(request: Request, apply: () => Promise<Value>): Promise<Value> => {
+  const sendWithFault = async <Value>(request: Request, apply: () => Promise<Value>): Promise<Value> => {
     const fault = plan.faultOf?.(request);
-    if (fault?.kind !== 'crash') return send(clock, fault, apply, (how) => plan.lost(request, how));
+    if (fault?.kind !== 'crash')
+      return send(clock, fault, apply, (description) => plan.lost(request, description));
     if (fault.when === 'after') await apply();
     crash();
     return new Promise(() => {});
   };
 
   return {
-    clock: { now: own.now, monotonic: own.monotonic, after: own.after },
+    clock: { now: processClock.now, monotonic: processClock.monotonic, after: processClock.after },
     async call(request, apply) {
       pass(request, 'before');
       if (paused !== undefined) await awake();
       try {
-        const value = await fate(request, apply);
+        const value = await sendWithFault(request, apply);
         pass(request, 'after');
         return value;
       } finally {
@@ -92,13 +93,13 @@ export function startProcess<Request extends string = string>(
       if (!isAlive) return;
       const { promise, resolve } = Promise.withResolvers<void>();
       paused = promise;
-      own.pause();
+      processClock.pause();
       clock.after(milliseconds, () => {
         if (paused === promise) paused = undefined;
         resolve();
         // Answers that came meanwhile are delivered before timers that were due.
         clock.after(0, () => {
-          if (paused === undefined) own.resume();
+          if (paused === undefined) processClock.resume();
         });
       });
     },

@@ -1,7 +1,7 @@
 /** A small seeded random number generator (mulberry32), so that one seed reproduces a whole fault schedule. */
 export type Random = Readonly<{
   /** True with this probability. */
-  chance(share: number): boolean;
+  chance(probability: number): boolean;
   /** Returns an integer from 0 to `limit - 1`. */
   upTo(limit: number): number;
   pick<Item>(items: readonly Item[]): Item;
@@ -17,7 +17,7 @@ export function randomFrom(seed: number): Random {
   };
   const upTo = (limit: number): number => Math.floor(next() * limit);
   return {
-    chance: (share) => next() < share,
+    chance: (probability) => next() < probability,
     upTo,
     pick<Item>(items: readonly Item[]) {
       return items[upTo(items.length)] as Item;

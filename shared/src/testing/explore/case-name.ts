@@ -5,7 +5,7 @@
  * The step `NAME#N` is the Nth call of that name in the first delivery. The suffix `@2` selects the second delivery,
  * and `@relay1` selects the first pass of a relay.
  */
-import { refusedAs } from '../../core/errors.ts';
+import { describedOptionError } from '../../core/errors.ts';
 
 /** The faults that can be injected at a step. */
 export const FAULT_KINDS = [
@@ -38,16 +38,16 @@ const nameOfFault = ({ step, kind }: PlannedFault): string => `${step}=${kind}`;
 export const nameOfCase = (faults: readonly PlannedFault[]): string =>
   faults.length === 0 ? NONE : faults.map(nameOfFault).join(',');
 
-const FAULT = /^([^\s=,#@]+#[1-9]\d*(?:@[a-z-]*[1-9]\d*)?)=([a-z-]+)$/;
+const FAULT_PATTERN = /^([^\s=,#@]+#[1-9]\d*(?:@[a-z-]*[1-9]\d*)?)=([a-z-]+)$/;
 
 /** Throws ConfigError if `text` is not a case name. `path` names the source of the text in the error. */
 export function parseCase(path: string, text: string): readonly PlannedFault[] {
   if (text.trim() === NONE) return [];
   return text.split(',').map((part) => {
-    const [, step, kind] = FAULT.exec(part.trim()) ?? [];
-    const known = FAULT_KINDS.find((one) => one === kind);
-    if (step !== undefined && known !== undefined) return { step, kind: known };
-    const accepted = `none, or a comma-separated list of STEP#N=FAULT, where FAULT is one of ${FAULT_KINDS.join(', ')}`;
-    throw refusedAs(path, JSON.stringify(part), accepted);
+    const [, step, kind] = FAULT_PATTERN.exec(part.trim()) ?? [];
+    const faultKind = FAULT_KINDS.find((candidate) => candidate === kind);
+    if (step !== undefined && faultKind !== undefined) return { step, kind: faultKind };
+    const expected = `none, or a comma-separated list of STEP#N=FAULT, where FAULT is one of ${FAULT_KINDS.join(', ')}`;
+    throw describedOptionError(path, JSON.stringify(part), expected);
   });
 }

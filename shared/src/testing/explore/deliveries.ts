@@ -19,7 +19,7 @@ import { DELIVERY, type Activity, type World } from './world.ts';
 export type Deliver = (message: Message, settleNow: (outcome: Outcome) => void) => Promise<Outcome>;
 
 /** A process with what it runs. */
-export type Running = Readonly<{ machine: Machine; deliver: Deliver }>;
+export type RunningProcess = Readonly<{ machine: Machine; deliver: Deliver }>;
 
 export type Subscription = Readonly<{
   /** A message that is delivered until it is acknowledged. `index` is its place among those that came in. */
@@ -31,15 +31,15 @@ export type Subscription = Readonly<{
 export type SubscriptionParts = Readonly<{
   world: World;
   observed: Observed;
-  /** Returns a process for a delivery, avoiding `not` if possible. */
-  pick(not?: Machine): Running;
+  /** Returns a process for a delivery, avoiding `avoid` if possible. */
+  pick(avoid?: Machine): RunningProcess;
   /** Whether messages can overtake each other. */
   canOvertake: boolean;
 }>;
 
 /** Longer than a lease of 30 s, so that a redelivery can take over the lease. */
 const ACK_DEADLINE_MS = 60_000;
-const AFTER_DEATH_MS = 30_000;
+const REDELIVERY_AFTER_CRASH_MS = 30_000;
 const BACKOFF = { minMs: 10_000, maxMs: 600_000 };
 /** The delay of a message that is overtaken by all the others. */
 const OVERTAKEN_MS = 15_000;
@@ -47,7 +47,7 @@ const OVERTAKEN_MS = 15_000;
 export function subscription({ world, observed, pick, canOvertake }: SubscriptionParts): Subscription {
   const { clock } = world;
   const acknowledged = new Set<Message>();
-  let open = 0;
+  let activeDeliveries = 0;
   const arrivals: Activity = {
     label: 'subscription',
     suffix: '',
@@ -59,40 +59,44 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
   const attempt = (
     message: Message,
     index: number,
-    not: Machine | undefined,
+    avoid: Machine | undefined,
   ): Promise<'answered' | 'unanswered'> =>
     new Promise((resolve) => {
-      const { machine, deliver } = pick(not);
-      const activity = world.begin(DELIVERY, index, (afterMs) => void copy(message, index, machine, afterMs));
-      let isOver = false;
-      const end = (how: 'answered' | 'unanswered'): void => {
-        if (isOver) return;
-        isOver = true;
+      const { machine, deliver } = pick(avoid);
+      const activity = world.begin(
+        DELIVERY,
+        index,
+        (afterMs) => void deliverDuplicate(message, index, machine, afterMs),
+      );
+      let hasEnded = false;
+      const end = (result: 'answered' | 'unanswered'): void => {
+        if (hasEnded) return;
+        hasEnded = true;
         cancel();
-        resolve(how);
+        resolve(result);
       };
       const cancel = clock.after(ACK_DEADLINE_MS, () => {
-        if (!isOver) world.say('the ack deadline expires', activity);
+        if (!hasEnded) world.say('the ack deadline expires', activity);
         end('unanswered');
       });
       machine.onDeath(() => {
-        if (!isOver) clock.after(AFTER_DEATH_MS, () => end('unanswered'));
+        if (!hasEnded) clock.after(REDELIVERY_AFTER_CRASH_MS, () => end('unanswered'));
       });
       let isSettled = false;
-      const settled = async (outcome: Outcome): Promise<void> => {
-        if (isOver || isSettled) return;
+      const settleDelivery = async (outcome: Outcome): Promise<void> => {
+        if (hasEnded || isSettled) return;
         isSettled = true;
         if (settle(outcome) === 'ack') {
-          const acked = acknowledge(machine, message, index, outcome, () => isOver);
+          const acked = acknowledge(machine, message, index, outcome, () => hasEnded);
           await acked.catch(() => undefined);
         } else {
           world.say(`nack: ${'error' in outcome ? reasonOf(outcome.error) : outcome.reason}`);
         }
         end('answered');
       };
-      const answer = async (): Promise<void> =>
-        settled(await deliver(message, (outcome) => void settled(outcome)));
-      void world.within(activity, () => machine.run(answer));
+      const runDelivery = async (): Promise<void> =>
+        settleDelivery(await deliver(message, (outcome) => void settleDelivery(outcome)));
+      void world.within(activity, () => machine.run(runDelivery));
     });
 
   const acknowledge = (
@@ -117,25 +121,30 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
           : `dead letter ${codeOf('error' in outcome && outcome.error)}`,
     });
 
-  const until = async (message: Message, index: number): Promise<void> => {
-    for (let refusals = 1; !acknowledged.has(message); refusals += 1) {
-      const how = await attempt(message, index, undefined);
+  const deliverUntilAcked = async (message: Message, index: number): Promise<void> => {
+    for (let attempts = 1; !acknowledged.has(message); attempts += 1) {
+      const result = await attempt(message, index, undefined);
       if (acknowledged.has(message)) return;
-      if (how === 'answered') await sleep(clock, pauseAfter(refusals, BACKOFF));
+      if (result === 'answered') await sleep(clock, pauseAfter(attempts, BACKOFF));
     }
   };
   /** One further delivery: Pub/Sub delivers at least once. */
-  const copy = async (message: Message, index: number, not: Machine, afterMs: number): Promise<void> => {
-    open += 1;
+  const deliverDuplicate = async (
+    message: Message,
+    index: number,
+    avoid: Machine,
+    afterMs: number,
+  ): Promise<void> => {
+    activeDeliveries += 1;
     if (afterMs > 0) await sleep(clock, afterMs);
-    await attempt(message, index, not);
-    open -= 1;
+    await attempt(message, index, avoid);
+    activeDeliveries -= 1;
   };
 
   return {
     receive(message, index, afterMs) {
-      open += 1;
-      const arrives = async (): Promise<void> => {
+      activeDeliveries += 1;
+      const arrive = async (): Promise<void> => {
         await sleep(clock, afterMs);
         const fault = canOvertake
           ? world.within(arrivals, () => world.step('message', 'message')).fault
@@ -144,12 +153,12 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
           world.say(`✗ message ${index + 1} arrives after all the others`, arrivals);
           await sleep(clock, OVERTAKEN_MS);
         }
-        await until(message, index);
-        open -= 1;
+        await deliverUntilAcked(message, index);
+        activeDeliveries -= 1;
       };
-      void arrives();
+      void arrive();
     },
-    isEmpty: () => open === 0,
+    isEmpty: () => activeDeliveries === 0,
   };
 }
 

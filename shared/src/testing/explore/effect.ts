@@ -5,7 +5,7 @@
 import { TransientError } from '../../core/errors.ts';
 import { callable, checkOptions, flag, listOf, text } from '../../core/options.ts';
 import type { Machine } from './machine.ts';
-import { jsonOf, shown } from './shown.ts';
+import { jsonOf, formatForTrace } from './shown.ts';
 import type { World } from './world.ts';
 
 type Method = (...args: never[]) => unknown;
@@ -79,9 +79,9 @@ export function effect<Api extends object = Record<string, (...args: unknown[]) 
     reads: listOf(text, 'an array of method names'),
     optional: flag,
   });
-  const made: Effect<Api> = Object.freeze({ kind: 'effect' });
-  settings.set(made, options as unknown as EffectOptions<Record<string, Method>>);
-  return made;
+  const handle: Effect<Api> = Object.freeze({ kind: 'effect' });
+  settings.set(handle, options as unknown as EffectOptions<Record<string, Method>>);
+  return handle;
 }
 
 export const isEffect = (value: unknown): value is Effect<object> =>
@@ -104,16 +104,19 @@ export type Service = Readonly<{
 }>;
 
 export const openServices = (world: World, effects: Effects): ReadonlyMap<string, Service> =>
-  new Map(Object.entries(effects).map(([name, given]) => [name, openService(world, name, given)]));
+  new Map(Object.entries(effects).map(([name, declared]) => [name, openService(world, name, declared)]));
 
-function openService(world: World, name: string, given: Effect<object>): Service {
-  const { idempotentBy, fencedBy, fake, reads = [], optional = false } = settings.get(given) ?? {};
-  const behind = fake?.();
+function openService(world: World, name: string, declared: Effect<object>): Service {
+  const { idempotentBy, fencedBy, fake, reads = [], optional = false } = settings.get(declared) ?? {};
+  const implementation = fake?.();
   const applied: Applied[] = [];
-  const answers = new Map<string, Readonly<{ value: unknown; args: unknown; message: number | undefined }>>();
+  const resultsByKey = new Map<
+    string,
+    Readonly<{ value: unknown; args: unknown; message: number | undefined }>
+  >();
   const sharedKeys: string[] = [];
   const tokens = new Map<string, bigint>();
-  const fence = (args: readonly unknown[]): void => {
+  const checkFencingToken = (args: readonly unknown[]): void => {
     const { of, token } = fencedBy?.(...(args as never[])) ?? {};
     if (of === undefined || token === undefined) return;
     const highest = tokens.get(of) ?? 0n;
@@ -124,49 +127,49 @@ function openService(world: World, name: string, given: Effect<object>): Service
   };
   const apply = async (method: string, args: readonly unknown[], message: number | undefined) => {
     const perform = async (): Promise<unknown> =>
-      copyOf(await behind?.[method]?.call(behind, ...(copyOf(args) as never[])));
+      copyOf(await implementation?.[method]?.call(implementation, ...(copyOf(args) as never[])));
     if (reads.includes(method)) return { value: await perform(), note: '' };
     const key = idempotentBy?.(...(args as never[]));
-    const keyed = `${method} ${key}`;
-    const first = key === undefined ? undefined : answers.get(keyed);
+    const methodKey = `${method} ${key}`;
+    const first = key === undefined ? undefined : resultsByKey.get(methodKey);
     if (first !== undefined) {
       if (first.message !== message && jsonOf(first.args) !== jsonOf(args))
         sharedKeys.push(`${name}.${method}`);
       return { value: first.value, note: '(same key, not applied again)' };
     }
-    fence(args);
+    checkFencingToken(args);
     const value = await perform();
-    const note = world.isTraced ? (ORDINALS[times(method, args)] ?? '← again') : '';
+    const note = world.isTraced ? (ORDINALS[countRepeat(method, args)] ?? '← again') : '';
     applied.push({ method, args, atMs: world.clock.monotonic(), message });
-    if (key !== undefined) answers.set(keyed, { value, args, message });
+    if (key !== undefined) resultsByKey.set(methodKey, { value, args, message });
     return { value, note };
   };
   const counts = new Map<string, number>();
   /** Returns how many times an identical call was applied before. */
-  const times = (method: string, args: readonly unknown[]): number => {
+  const countRepeat = (method: string, args: readonly unknown[]): number => {
     const call = `${method} ${jsonOf(args)}`;
-    const before = counts.get(call) ?? 0;
-    counts.set(call, before + 1);
-    return before;
+    const previousCount = counts.get(call) ?? 0;
+    counts.set(call, previousCount + 1);
+    return previousCount;
   };
 
-  const invoke: Service['invoke'] = async (machine, method, passed) => {
-    const args = copyOf(passed);
+  const invoke: Service['invoke'] = async (machine, method, originalArgs) => {
+    const args = copyOf(originalArgs);
     const pending = { name: `${name}.${method}`, activity: world.current() };
     if (!optional) world.unanswered.add(pending);
     const message = pending.activity?.message;
     const isRead = reads.includes(method);
-    const answered = await machine
+    const result = await machine
       .call({
         name: `${name}.${method}`,
         kind: isRead ? 'read' : 'write',
-        about: () => `${name}.${method}(${args.map(shown).join(', ')})`,
+        about: () => `${name}.${method}(${args.map(formatForTrace).join(', ')})`,
         apply: () => apply(method, args, message),
         answer: ({ value, note }) =>
-          [value === undefined && !isRead ? 'ok' : shown(value), note].filter(Boolean).join('   '),
+          [value === undefined && !isRead ? 'ok' : formatForTrace(value), note].filter(Boolean).join('   '),
       })
       .finally(() => world.unanswered.delete(pending));
-    return copyOf(answered.value);
+    return copyOf(result.value);
   };
 
   return {
@@ -174,7 +177,7 @@ function openService(world: World, name: string, given: Effect<object>): Service
     isOptional: optional,
     invoke,
     sharedKeys,
-    doubleFor: (machine) => doubleOf((method, args) => invoke(machine, method, args), behind),
+    doubleFor: (machine) => doubleOf((method, args) => invoke(machine, method, args), implementation),
   };
 }
 
@@ -187,29 +190,29 @@ export const doubleOf = (
     {},
     {
       get(_target, method) {
-        if (typeof method === 'symbol' || NO_METHODS.has(method)) return undefined;
-        const own: unknown = fake && Reflect.get(fake, method);
-        if (fake !== undefined && typeof own !== 'function') return own;
+        if (typeof method === 'symbol' || IGNORED_PROPERTIES.has(method)) return undefined;
+        const member: unknown = fake && Reflect.get(fake, method);
+        if (fake !== undefined && typeof member !== 'function') return member;
         return (...args: unknown[]) => {
-          const answer = call(method, args);
+          const resultPromise = call(method, args);
           // An injected error in a call that is not awaited must not end the process.
-          answer.catch(() => undefined);
-          return answer;
+          resultPromise.catch(() => undefined);
+          return resultPromise;
         };
       },
     },
   );
 
 /** Copies arrays and plain objects, as a network does. `structuredClone` would refuse a callback and change a Buffer. */
-function copyOf<Value>(value: Value, around: readonly unknown[] = []): Value {
-  if (typeof value !== 'object' || value === null || around.includes(value)) return value;
-  const inner = (part: unknown): unknown => copyOf(part, [...around, value]);
-  if (Array.isArray(value)) return value.map(inner) as Value;
+function copyOf<Value>(value: Value, ancestors: readonly unknown[] = []): Value {
+  if (typeof value !== 'object' || value === null || ancestors.includes(value)) return value;
+  const copyPart = (part: unknown): unknown => copyOf(part, [...ancestors, value]);
+  if (Array.isArray(value)) return value.map(copyPart) as Value;
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part)])) as Value;
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copyPart(part)])) as Value;
 }
 
 /** Properties that JavaScript reads from any object that is awaited or printed. */
-const NO_METHODS: ReadonlySet<string> = new Set(['then', 'toJSON', 'inspect', 'constructor']);
+const IGNORED_PROPERTIES: ReadonlySet<string> = new Set(['then', 'toJSON', 'inspect', 'constructor']);
 
 const ORDINALS = ['', '← second', '← third', '← fourth', '← fifth'];

@@ -4,13 +4,13 @@
  */
 import type { MemoryTransaction } from '../../dedup/inbox/memory.ts';
 import type { InboxHandler } from '../../dedup/inbox/run.ts';
-import { refusedAs } from '../../core/errors.ts';
+import { describedOptionError } from '../../core/errors.ts';
 import type { Handler } from '../../core/handler.ts';
 import { callable, checkOptions, isObject, oneOf, required, type Shape } from '../../core/options.ts';
 import { START_MS } from '../virtual-clock.ts';
 import type { Doubles, Effects } from './effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';
-import { type HandlerParts, inMemory } from './play.ts';
+import { type HandlerParts, inMemoryLevel } from './play.ts';
 import type { Explored, Level } from './search.ts';
 import type { Stage } from './stage.ts';
 import { inOrderStage } from './stages/in-order.ts';
@@ -91,12 +91,12 @@ export function levelOf<Made, Given extends Effects>(
 ): Level {
   const { handler, documents } = options;
   if (documents !== undefined && stage.hasDocuments !== true)
-    throw refusedAs(
+    throw describedOptionError(
       'documents',
       'set for a stage without transactions',
       'no value, unless stage is inbox, outbox, jobs or saga',
     );
-  return inMemory({
+  return inMemoryLevel({
     ...scenarioOf(options, START_MS),
     stage,
     makeHandler: (doubles, parts) => handler(doubles as Doubles<Given>, parts),

@@ -2,7 +2,7 @@
  * Records each run's work per message and compares it with the fault-free run. Every other run must do the same work,
  * and must not republish a message under a new `dedupId`.
  */
-import { PROMISES, type World } from './world.ts';
+import { BUILT_IN_INVARIANTS, type World } from './world.ts';
 
 /** How many different things were done, by `effect.method` or by topic. */
 type Counts = ReadonlyMap<string, number>;
@@ -20,7 +20,7 @@ type MessageFacts = Readonly<{
 }>;
 
 /** Indexed by the message's position in the input. */
-export type Facts = readonly MessageFacts[];
+export type RunFacts = readonly MessageFacts[];
 
 export function countDistinct(pairs: readonly (readonly [group: string, value: string])[]): Counts {
   const groups = new Map<string, Set<string>>();
@@ -28,7 +28,7 @@ export function countDistinct(pairs: readonly (readonly [group: string, value: s
   return new Map([...groups].map(([group, values]) => [group, values.size]));
 }
 
-export function compare(world: World, facts: Facts, baseline: Facts): void {
+export function compareWithBaseline(world: World, facts: RunFacts, baseline: RunFacts): void {
   /** If two orders compete for the last item, a fault can change the winner without losing any work. */
   const hasMoved = (kind: 'effects' | 'published', name: string): boolean =>
     facts.some((other, index) => other[kind].has(name) && baseline[index]?.[kind].has(name) === false);
@@ -37,19 +37,27 @@ export function compare(world: World, facts: Facts, baseline: Facts): void {
     const expected = baseline[message] ?? actual;
     for (const [topic, count] of actual.published) {
       if (count > (expected.published.get(topic) ?? 1))
-        world.broke(PROMISES.names, `${count} different messages were published to ${topic}.`, message);
+        world.broke(
+          BUILT_IN_INVARIANTS.names,
+          `${count} different messages were published to ${topic}.`,
+          message,
+        );
     }
     if (actual.isGivenUp || expected.isGivenUp) continue;
     if (expected.isCompleted && !actual.isCompleted)
-      world.broke(PROMISES.lost, 'The handler never finished.', message);
+      world.broke(BUILT_IN_INVARIANTS.lost, 'The handler never finished.', message);
     if ((actual.changed ?? 0) < (expected.changed ?? 0))
-      world.broke(PROMISES.lost, `${actual.changed} of ${expected.changed} documents were changed.`, message);
+      world.broke(
+        BUILT_IN_INVARIANTS.lost,
+        `${actual.changed} of ${expected.changed} documents were changed.`,
+        message,
+      );
     for (const kind of ['effects', 'published'] as const) {
       for (const [name, count] of expected[kind]) {
-        const done = actual[kind].get(name) ?? 0;
-        if (done >= count || hasMoved(kind, name)) continue;
-        const what = kind === 'effects' ? `calls of ${name} took effect` : `messages reached ${name}`;
-        world.broke(PROMISES.lost, `${done} of ${count} ${what}.`, message);
+        const actualCount = actual[kind].get(name) ?? 0;
+        if (actualCount >= count || hasMoved(kind, name)) continue;
+        const description = kind === 'effects' ? `calls of ${name} took effect` : `messages reached ${name}`;
+        world.broke(BUILT_IN_INVARIANTS.lost, `${actualCount} of ${count} ${description}.`, message);
       }
     }
   }

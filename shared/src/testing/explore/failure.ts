@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 import { nameOfCase, type PlannedFault } from './case-name.ts';
-import type { Played } from './verdict.ts';
-import { type Line, PROMISES, type Violation } from './world.ts';
+import type { RunResult } from './verdict.ts';
+import { type Line, BUILT_IN_INVARIANTS, type Violation } from './world.ts';
 
 /**
  * The error that `explore` rejects with. `code` is `INVARIANT_BROKEN`, or `NOT_DETERMINISTIC` if two runs of the same
@@ -29,70 +29,74 @@ export class ExploreError extends Error {
   }
 }
 
-export type Found = Readonly<{
+export type FailedRun = Readonly<{
   faults: readonly PlannedFault[];
   violation: Violation;
   /** Played with its lines. */
-  played: Played;
+  played: RunResult;
   messages: readonly Message[];
   /** `run 7 of 41`. */
   place: string;
 }>;
 
-export function broken(found: Found): ExploreError {
-  const { faults, violation, played, messages, place } = found;
+export function invariantBrokenError(failedRun: FailedRun): ExploreError {
+  const { faults, violation, played, messages, place } = failedRun;
   const { invariant, text, message } = violation;
   const name = nameOfCase(faults);
-  const by = faults.length === 0 ? 'even without a fault' : `with ${counted(faults.length)}: ${name}`;
-  const whose = message === undefined ? '' : ` (message ${message + 1})`;
-  const advice = adviceOn(invariant, played);
+  const cause =
+    faults.length === 0 ? 'even without a fault' : `with ${formatFaultCount(faults.length)}: ${name}`;
+  const messageSuffix = message === undefined ? '' : ` (message ${message + 1})`;
+  const advice = hintFor(invariant, played);
   const lines = [
-    `Invariant "${invariant}" failed ${by}   (${place})`,
+    `Invariant "${invariant}" failed ${cause}   (${place})`,
     ...traceOf(played.lines, messages, message),
-    `${text}${whose}`,
+    `${text}${messageSuffix}`,
     `Replay: EXPLORE='${name}'`,
     ...(advice === undefined ? [] : [`Hint: ${advice}`]),
   ];
   return new ExploreError('INVARIANT_BROKEN', lines.join('\n'), { replay: name, invariant });
 }
 
-const counted = (faults: number): string => (faults === 1 ? '1 fault' : `${faults} faults`);
+const formatFaultCount = (faults: number): string => (faults === 1 ? '1 fault' : `${faults} faults`);
 
 /** A longer trace shows only the lines near its start, its faults, the first repeated effect and its end. */
-const MOST_LINES = 60;
-const AROUND = 10;
+const MAX_TRACE_LINES = 60;
+const CONTEXT_LINES = 10;
 
-/** `about` is the index of the message that failed. Lines about unrelated messages are omitted. */
+/** `failedMessage` is the index of the message that failed. Lines about unrelated messages are omitted. */
 export function traceOf(
   lines: readonly Line[],
   messages: readonly Message[],
-  about?: number,
+  failedMessage?: number,
 ): readonly string[] {
-  const touched = new Set(about === undefined ? messages.keys() : [about]);
+  const relevantMessages = new Set(failedMessage === undefined ? messages.keys() : [failedMessage]);
   for (const { text, message } of lines)
-    if (message !== undefined && text.includes('✗')) touched.add(message);
+    if (message !== undefined && text.includes('✗')) relevantMessages.add(message);
   const keyOf = (index: number): string => {
     const message = messages[index];
     const key = message?.attributes[ATTRIBUTE.sequenceKey] ?? message?.orderingKey;
     return key === undefined ? `message ${index}` : `stream ${key}`;
   };
-  const keys = new Set([...touched].map(keyOf));
-  const kept = folded(lines.filter(({ message }) => message === undefined || keys.has(keyOf(message))));
-  const width = Math.max(0, ...kept.map(({ label }) => label.length));
-  const isLong = kept.length > MOST_LINES;
-  const faults = kept.flatMap(({ text }, place) => (text.includes('✗') ? [place] : []));
-  const repeat = kept.findIndex(({ text }) => text.includes('←'));
-  const centres = [0, ...faults, repeat, kept.length - 1];
-  const isShown = (place: number): boolean =>
-    !isLong || centres.some((centre) => Math.abs(centre - place) <= AROUND);
-  return kept.flatMap(({ atMs, label, text }, place) => {
-    if (isShown(place)) return [`${(atMs / 1_000).toFixed(3).padStart(9)}  ${label.padEnd(width)}  ${text}`];
-    return isShown(place - 1) ? ['        …'] : [];
+  const keys = new Set([...relevantMessages].map(keyOf));
+  const relevantLines = mergeRepeatedLines(
+    lines.filter(({ message }) => message === undefined || keys.has(keyOf(message))),
+  );
+  const width = Math.max(0, ...relevantLines.map(({ label }) => label.length));
+  const isLong = relevantLines.length > MAX_TRACE_LINES;
+  const faults = relevantLines.flatMap(({ text }, lineIndex) => (text.includes('✗') ? [lineIndex] : []));
+  const repeat = relevantLines.findIndex(({ text }) => text.includes('←'));
+  const anchorLines = [0, ...faults, repeat, relevantLines.length - 1];
+  const isShown = (lineIndex: number): boolean =>
+    !isLong || anchorLines.some((anchor) => Math.abs(anchor - lineIndex) <= CONTEXT_LINES);
+  return relevantLines.flatMap(({ atMs, label, text }, lineIndex) => {
+    if (isShown(lineIndex))
+      return [`${(atMs / 1_000).toFixed(3).padStart(9)}  ${label.padEnd(width)}  ${text}`];
+    return isShown(lineIndex - 1) ? ['        …'] : [];
   });
 }
 
 /** Merges identical consecutive lines, such as a sweep's shard reads. */
-function folded(lines: readonly Line[]): readonly Line[] {
+function mergeRepeatedLines(lines: readonly Line[]): readonly Line[] {
   const groups: { line: Line; times: number }[] = [];
   for (const line of lines) {
     const last = groups.at(-1);
@@ -104,14 +108,14 @@ function folded(lines: readonly Line[]): readonly Line[] {
   );
 }
 
-function adviceOn(invariant: string, played: Played): string | undefined {
+function hintFor(invariant: string, played: RunResult): string | undefined {
   const repeated = played.repeated();
   switch (invariant) {
-    case PROMISES.lost:
+    case BUILT_IN_INVARIANTS.lost:
       return 'Mark, delete or acknowledge only after the work succeeds, and let errors propagate.';
-    case PROMISES.ends:
+    case BUILT_IN_INVARIANTS.ends:
       return 'Check whether the handler always fails or waits for a real timer, socket or file, and whether a sequence number is missing.';
-    case PROMISES.names:
+    case BUILT_IN_INVARIANTS.names:
       return 'Return outgoing messages from the handler, or derive their dedupId from the incoming message.';
     default:
       if (repeated === undefined) return undefined;
@@ -120,29 +124,29 @@ function adviceOn(invariant: string, played: Played): string | undefined {
 }
 
 /** Two runs without a fault differ when the handler reads a clock or draws a random number. */
-export function differing(first: Played, second: Played): ExploreError | undefined {
-  const textsOf = ({ lines, results }: Played): readonly string[] => [
+export function findNondeterminism(first: RunResult, second: RunResult): ExploreError | undefined {
+  const textsOf = ({ lines, results }: RunResult): readonly string[] => [
     ...lines.map(({ label, text, atMs }) => `${label}  ${text}   (at ${atMs} ms)`),
     ...results(),
     'the end of the run',
   ];
-  const [one, other] = [textsOf(first), textsOf(second)];
-  const place = one.findIndex((text, at) => text !== other[at]);
-  if (place < 0) return undefined;
+  const [firstTexts, secondTexts] = [textsOf(first), textsOf(second)];
+  const firstDifference = firstTexts.findIndex((text, index) => text !== secondTexts[index]);
+  if (firstDifference < 0) return undefined;
   const lines = [
     'The handler is not deterministic. Two runs without a fault differ:',
-    `  first:  ${one[place]}`,
-    `  second: ${other[place]}`,
-    BE_DETERMINISTIC,
+    `  first:  ${firstTexts[firstDifference]}`,
+    `  second: ${secondTexts[firstDifference]}`,
+    DETERMINISM_HINT,
   ];
   return new ExploreError('NOT_DETERMINISTIC', lines.join('\n'), { replay: 'none' });
 }
 
-export function notRepeatable(faults: readonly PlannedFault[]): ExploreError {
+export function notRepeatableError(faults: readonly PlannedFault[]): ExploreError {
   const replay = nameOfCase(faults);
   const text = `The handler is not deterministic. The case ${replay} failed once and passed when it was repeated.`;
-  return new ExploreError('NOT_DETERMINISTIC', `${text}\n${BE_DETERMINISTIC}`, { replay });
+  return new ExploreError('NOT_DETERMINISTIC', `${text}\n${DETERMINISM_HINT}`, { replay });
 }
 
-const BE_DETERMINISTIC =
+const DETERMINISM_HINT =
   'Hint: Take IDs from the message and times from the message or context.now(). Keep all state inside `handler`.';

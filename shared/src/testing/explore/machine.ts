@@ -40,11 +40,11 @@ export type Machine = Readonly<{
   newId(): string;
 }>;
 
-const running = new AsyncLocalStorage<Machine>();
+const machineStorage = new AsyncLocalStorage<Machine>();
 
 /** The process that makes the current call. */
 export function currentMachine(): Machine {
-  const machine = running.getStore();
+  const machine = machineStorage.getStore();
   if (machine === undefined) throw new Error('A store was called from outside a simulated process.');
   return machine;
 }
@@ -56,21 +56,21 @@ export const STALL_MS = 75_000;
 /** Longer than both a caller's timeout and the first redelivery backoff. */
 const LATE_MS = 15_000;
 
-export const AGAIN_MS = 20_000;
+export const REDELIVERY_DELAY_MS = 20_000;
 
 export function startMachine(world: World, name: string): Machine {
   const { clock } = world;
-  const planned = new Map<string, Fault>();
-  const mourners: (() => void)[] = [];
+  const plannedFaults = new Map<string, Fault>();
+  const deathListeners: (() => void)[] = [];
   let stalledUntil = -Infinity;
   let ids = 0;
-  const lost = new Map<string, (text: string) => Error>();
+  const errorFactories = new Map<string, (text: string) => Error>();
 
   const process: Process = startProcess(clock, {
-    faultOf: (id) => planned.get(id),
-    lost: (id, how) => (lost.get(id) ?? unavailable)(`${id}: ${how}`),
+    faultOf: (id) => plannedFaults.get(id),
+    lost: (id, description) => (errorFactories.get(id) ?? unavailableError)(`${id}: ${description}`),
     died() {
-      for (const callback of mourners.splice(0)) callback();
+      for (const callback of deathListeners.splice(0)) callback();
     },
   });
 
@@ -86,13 +86,13 @@ export function startMachine(world: World, name: string): Machine {
       const { id, fault } = world.step(called, kind);
       const activity = world.current();
       if (fault !== undefined) {
-        if (lostBy !== undefined) lost.set(id, lostBy);
-        const network = NETWORK[fault];
-        if (network !== undefined) planned.set(id, network);
-        const line = world.isTraced ? announce(fault, called, about) : undefined;
+        if (lostBy !== undefined) errorFactories.set(id, lostBy);
+        const network = NETWORK_FAULTS[fault];
+        if (network !== undefined) plannedFaults.set(id, network);
+        const line = world.isTraced ? describeFault(fault, called, about) : undefined;
         if (line !== undefined) world.say(line, activity);
         if (fault === 'duplicate') activity?.repeat?.(0);
-        if (fault === 'again') activity?.repeat?.(AGAIN_MS);
+        if (fault === 'again') activity?.repeat?.(REDELIVERY_DELAY_MS);
         if (fault === 'stall') {
           stalledUntil = clock.monotonic() + STALL_MS;
           process.pause(STALL_MS);
@@ -100,25 +100,25 @@ export function startMachine(world: World, name: string): Machine {
       }
       return process.call(id, async () => {
         await sleep(clock, CALL_MS);
-        const isHeard = fault === undefined ? undefined : AFTER[fault];
+        const faultSuffix = fault === undefined ? undefined : RESULT_SUFFIXES[fault];
         try {
           // What arrives late is applied by a timer, and yet is the work of the delivery that sent it.
           const isLate = fault === 'late' && activity !== undefined;
           const value = await (isLate ? world.within(activity, apply) : apply());
-          if (world.isTraced) world.say(`${about()} → ${answer(value)}${isHeard ?? ''}`, activity);
+          if (world.isTraced) world.say(`${about()} → ${answer(value)}${faultSuffix ?? ''}`, activity);
           return value;
         } catch (error) {
-          if (world.isTraced) world.say(`${about()} → ${String(error)}${isHeard ?? ''}`, activity);
+          if (world.isTraced) world.say(`${about()} → ${String(error)}${faultSuffix ?? ''}`, activity);
           throw error;
         }
       });
     },
-    run: (work) => running.run(machine, work),
+    run: (work) => machineStorage.run(machine, work),
     isAlive: process.alive,
     isAwake: () => process.alive() && clock.monotonic() >= stalledUntil,
     hasCaughtUp: () => process.alive() && clock.monotonic() > stalledUntil,
     onDeath(callback) {
-      if (process.alive()) mourners.push(callback);
+      if (process.alive()) deathListeners.push(callback);
       else callback();
     },
     newId: () => `${name}-${(ids += 1)}`,
@@ -127,7 +127,7 @@ export function startMachine(world: World, name: string): Machine {
 }
 
 /** The faults that affect a call. The remaining kinds affect a delivery. */
-const NETWORK: Readonly<Partial<Record<FaultKind, Fault>>> = {
+const NETWORK_FAULTS: Readonly<Partial<Record<FaultKind, Fault>>> = {
   'crash-before': { kind: 'crash', when: 'before' },
   'crash-after': { kind: 'crash', when: 'after' },
   'lost-reply': { kind: 'reply lost' },
@@ -136,12 +136,12 @@ const NETWORK: Readonly<Partial<Record<FaultKind, Fault>>> = {
 };
 
 /** The line of the trace for a fault that shows before the call is applied; undefined for the others. */
-export function announce(fault: FaultKind, name: string, about: () => string): string | undefined {
+export function describeFault(fault: FaultKind, name: string, about: () => string): string | undefined {
   switch (fault) {
     case 'duplicate':
       return `✗ delivered a second time, before ${name}`;
     case 'again':
-      return `✗ redelivered ${AGAIN_MS / 1_000} s after this delivery ends`;
+      return `✗ redelivered ${REDELIVERY_DELAY_MS / 1_000} s after this delivery ends`;
     case 'stall':
       return `✗ the process stalls for ${STALL_MS / 1_000} s before ${name}`;
     case 'crash-before':
@@ -157,10 +157,10 @@ export function announce(fault: FaultKind, name: string, about: () => string): s
 }
 
 /** The text that follows a call's result in the trace. */
-export const AFTER: Readonly<Partial<Record<FaultKind, string>>> = {
+export const RESULT_SUFFIXES: Readonly<Partial<Record<FaultKind, string>>> = {
   'crash-after': '   ✗ then the process dies',
   'lost-reply': '   ✗ the reply is lost',
   late: '   (late)',
 };
 
-const unavailable = (text: string): Error => new TransientError('UNAVAILABLE', text);
+const unavailableError = (text: string): Error => new TransientError('UNAVAILABLE', text);

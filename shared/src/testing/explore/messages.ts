@@ -1,6 +1,6 @@
 /** Converts the messages that a test provides into the input of a run. */
 import { ATTRIBUTE } from '../../core/attributes.ts';
-import { refused, textOf } from '../../core/errors.ts';
+import { optionError, textOf } from '../../core/errors.ts';
 import { encodeLeniently } from '../../core/lenient-json.ts';
 import type { Message } from '../../core/message.ts';
 import { type MessageParts, outgoing } from '../../publish/compose-message.ts';
@@ -19,10 +19,10 @@ export const TOPIC = 'projects/explore/topics/in';
 export const SOURCE = 'projects/explore/subscriptions/in';
 
 /** Publishes the messages one millisecond apart, starting at `startMs`. Throws the same errors as `outgoing`. */
-export function messagesOf(given: readonly GivenMessage[], startMs: number): readonly Message[] {
-  return given.map((one, index) => {
-    if ('publishTime' in one) return { ...one, subscription: SOURCE };
-    const { data, topic: _ignored, ...parts } = one;
+export function messagesOf(inputs: readonly GivenMessage[], startMs: number): readonly Message[] {
+  return inputs.map((input, index) => {
+    if ('publishTime' in input) return { ...input, subscription: SOURCE };
+    const { data, topic: _ignored, ...parts } = input;
     const body = bodyOf(`messages[${index}].data`, data);
     const clock = { now: () => startMs };
     const { topic: _topic, ...message } = outgoing(TOPIC, { ...parts, data: body }, { clock });
@@ -41,7 +41,7 @@ function bodyOf(path: string, data: unknown): MessageParts['data'] {
   try {
     return encodeLeniently(data, path);
   } catch (error) {
-    throw refused(path, data, `a string, bytes or a JSON-serializable value (${textOf(error)})`);
+    throw optionError(path, data, `a string, bytes or a JSON-serializable value (${textOf(error)})`);
   }
 }
 
@@ -50,12 +50,14 @@ function bodyOf(path: string, data: unknown): MessageParts['data'] {
  * duplicate counts toward the original.
  */
 export function originalsOf(messages: readonly Message[]): readonly number[] {
-  const names = messages.map(({ id, attributes, orderingKey }) => {
+  const identities = messages.map(({ id, attributes, orderingKey }) => {
     const { [ATTRIBUTE.dedupId]: dedupId, [ATTRIBUTE.sequence]: sequence } = attributes;
     if (sequence === undefined) return dedupId ?? id;
     return `${sequence} of ${attributes[ATTRIBUTE.sequenceKey] ?? orderingKey}`;
   });
   return messages.map(({ data }, index) =>
-    messages.findIndex((other, at) => names[at] === names[index] && other.data.equals(data)),
+    messages.findIndex(
+      (other, otherIndex) => identities[otherIndex] === identities[index] && other.data.equals(data),
+    ),
   );
 }

@@ -9,15 +9,15 @@ import { checkOutgoing, type OutgoingMessage } from '../../core/message.ts';
 import type { Outcome } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { Service } from './effect.ts';
-import { countDistinct, type Facts } from './facts.ts';
+import { countDistinct, type RunFacts } from './facts.ts';
 import { currentMachine, type Machine } from './machine.ts';
-import { jsonOf, shown } from './shown.ts';
-import { PROMISES, type World } from './world.ts';
+import { jsonOf, formatForTrace } from './shown.ts';
+import { BUILT_IN_INVARIANTS, type World } from './world.ts';
 
 /**
  * A message's outcome, such as `ack handled` or `dead letter NO_SUCH_ORDER`. It is undefined until the message ends.
  */
-export type Ended = string | undefined;
+export type MessageOutcome = string | undefined;
 
 /** A published message. `topic` is the topic ID without its project. `atMs` is milliseconds since the run began. */
 export type PublishedMessage = OutgoingMessage & Readonly<{ atMs: number }>;
@@ -28,7 +28,7 @@ type Lease = Readonly<{ lease: string; mayRerun: boolean }>;
 export type Observed = Readonly<{
   published: readonly PublishedMessage[];
   deadLetters: readonly PublishedMessage[];
-  outcomes: readonly Ended[];
+  outcomes: readonly MessageOutcome[];
   /** Records that the handler starts under a lease. Call the returned function when the handler finishes. */
   began(message: number, context: Pick<Context, 'fencingToken' | 'signal'>, how: Lease): () => void;
   /** Under this `dedupId` a message leaves that belongs to the one that came in. */
@@ -46,36 +46,36 @@ export type Observed = Readonly<{
   sent(published: OutgoingMessage, message: number | undefined): string;
   /** What a process of the run publishes with. */
   publisherFor(machine: Machine): Publisher;
-  facts(): Facts;
+  facts(): RunFacts;
 }>;
 
 export const DEAD_LETTER_TOPIC = 'dead-letters';
-const GIVEN_UP = /^(?:dead |saga compensated)/;
+const FAILED_OUTCOME_PATTERN = /^(?:dead |saga compensated)/;
 
-/** `comesIn` takes a publish that the run delivers itself, and returns false for any other. */
+/** `routeInternally` takes a publish that the run delivers itself, and returns false for any other. */
 export function observe(
   world: World,
   messages: number,
   services: ReadonlyMap<string, Service>,
-  comesIn: (message: OutgoingMessage, source: number) => boolean,
+  routeInternally: (message: OutgoingMessage, source: number) => boolean,
 ): Observed {
   const published: PublishedMessage[] = [];
   const deadLetters: PublishedMessage[] = [];
   const sources = new Map<PublishedMessage, number | undefined>();
-  const outcomes: Ended[] = Array.from({ length: messages });
+  const outcomes: MessageOutcome[] = Array.from({ length: messages });
   const done = new Set<number>();
   const owners = new Map<string, number>();
-  const stored = new Set<number>();
+  const recordedAsDone = new Set<number>();
   const tokens = new Map<string, bigint>();
   const running = new Map<number, Set<Readonly<{ machine: Machine; context: Pick<Context, 'signal'> }>>>();
 
   const add = (message: OutgoingMessage, source: number | undefined): string => {
     const isDeadLetter = message.attributes[ATTRIBUTE.deadLetterReason] !== undefined;
-    if (!isDeadLetter && source !== undefined && comesIn(message, source)) return 'delivered';
+    if (!isDeadLetter && source !== undefined && routeInternally(message, source)) return 'delivered';
     const list = isDeadLetter ? deadLetters : published;
-    const one = { ...message, topic: topicId(message), atMs: world.clock.monotonic() };
-    list.push(one);
-    sources.set(one, source);
+    const entry = { ...message, topic: topicId(message), atMs: world.clock.monotonic() };
+    list.push(entry);
+    sources.set(entry, source);
     return String(published.length + deadLetters.length);
   };
 
@@ -83,36 +83,36 @@ export function observe(
     published,
     deadLetters,
     outcomes,
-    began(message, context, how) {
-      const { lease } = how;
-      if (stored.has(message))
-        world.broke(PROMISES.again, 'The handler ran again for a completed message.', message);
-      const others = running.get(message) ?? new Set();
+    began(message, context, details) {
+      const { lease } = details;
+      if (recordedAsDone.has(message))
+        world.broke(BUILT_IN_INVARIANTS.again, 'The handler ran again for a completed message.', message);
+      const activeRuns = running.get(message) ?? new Set();
       // A stalled process may wrongly assume that it has the lease. The signal is read lazily, because most handlers
       // never create it.
-      for (const { machine, context: other } of others) {
+      for (const { machine, context: other } of activeRuns) {
         if (machine.hasCaughtUp() && !other.signal.aborted && !context.signal.aborted)
           world.broke(
-            PROMISES.leases,
+            BUILT_IN_INVARIANTS.leases,
             'Two handler calls have the lease of this message at the same time.',
             message,
           );
       }
       const run = { machine: currentMachine(), context };
-      running.set(message, others.add(run));
-      const [token, before] = [BigInt(context.fencingToken ?? 0), tokens.get(lease) ?? 0n];
-      const isRerun = how.mayRerun && token === before;
-      if (context.fencingToken !== undefined && token <= before && !isRerun)
+      running.set(message, activeRuns.add(run));
+      const [token, previousToken] = [BigInt(context.fencingToken ?? 0), tokens.get(lease) ?? 0n];
+      const isRerun = details.mayRerun && token === previousToken;
+      if (context.fencingToken !== undefined && token <= previousToken && !isRerun)
         world.broke(
-          PROMISES.tokens,
-          `The handler started with token ${token} after token ${before}.`,
+          BUILT_IN_INVARIANTS.tokens,
+          `The handler started with token ${token} after token ${previousToken}.`,
           message,
         );
-      tokens.set(lease, token > before ? token : before);
-      return () => void others.delete(run);
+      tokens.set(lease, token > previousToken ? token : previousToken);
+      return () => void activeRuns.delete(run);
     },
     owns: (dedupId, message) => void owners.set(dedupId, message),
-    recorded: (message) => void stored.add(message),
+    recorded: (message) => void recordedAsDone.add(message),
     completed: (message) => void done.add(message),
     isCompleted: (message) => done.has(message),
     acked(message, outcome) {
@@ -121,9 +121,13 @@ export function observe(
       const claimsDone =
         outcome.kind === 'ack' && (outcome.reason === 'handled' || outcome.reason === 'duplicate');
       if (claimsDone && !done.has(message))
-        world.broke(PROMISES.lost, 'The message was acknowledged before its handler finished.', message);
+        world.broke(
+          BUILT_IN_INVARIANTS.lost,
+          'The message was acknowledged before its handler finished.',
+          message,
+        );
     },
-    ended: (message, how) => void (outcomes[message] = how),
+    ended: (message, details) => void (outcomes[message] = details),
     sent: add,
     publisherFor: (machine) => ({
       publish(message) {
@@ -131,7 +135,7 @@ export function observe(
         return machine.call({
           name: 'publish',
           kind: 'write',
-          about: () => `publish ${topicId(message)} ${shown(message.data)}`,
+          about: () => `publish ${topicId(message)} ${formatForTrace(message.data)}`,
           apply: async () => {
             checkOutgoing(message);
             return add(message, source);
@@ -144,15 +148,16 @@ export function observe(
     facts: () =>
       outcomes.map((outcome = '', message) => ({
         isCompleted: done.has(message),
-        isGivenUp: GIVEN_UP.test(outcome) || deadLetters.some((one) => sources.get(one) === message),
+        isGivenUp:
+          FAILED_OUTCOME_PATTERN.test(outcome) || deadLetters.some((entry) => sources.get(entry) === message),
         effects: countDistinct(callsFor(services, message)),
         // Without a `dedupId`, each publish counts as a different message.
         published: countDistinct(
           published
-            .filter((one) => sources.get(one) === message)
-            .map(({ topic, attributes }, place) => [
+            .filter((entry) => sources.get(entry) === message)
+            .map(({ topic, attributes }, index) => [
               topic,
-              attributes[ATTRIBUTE.dedupId] ?? `unnamed ${place}`,
+              attributes[ATTRIBUTE.dedupId] ?? `unnamed ${index}`,
             ]),
         ),
       })),

@@ -1,6 +1,6 @@
 /** The options, the `EXPLORE` environment variable and the output that `explore` and `exploreOnStack` share. */
-import { refused } from '../../core/errors.ts';
-import { callable, type Check, isObject, listOf, required, type Shape, whole } from '../../core/options.ts';
+import { optionError } from '../../core/errors.ts';
+import { callable, type Check, isObject, listOf, required, type Shape, integer } from '../../core/options.ts';
 import { parseCase } from './case-name.ts';
 import { type AppliedCalls, type Effects, isEffect } from './effect.ts';
 import { type GivenMessage, messagesOf } from './messages.ts';
@@ -29,31 +29,31 @@ export type SearchOptions<Given extends Effects> = Readonly<{
   print?: (text: string) => void;
 }>;
 
-const someEffects: Check = (path, value) => {
-  if (typeof value !== 'object' || value === null) throw refused(path, value, 'an object of effects');
-  for (const [name, given] of Object.entries(value)) {
-    if (!/^\w+$/.test(name)) throw refused(`${path}.${name}`, name, 'a name of letters, digits and _');
-    if (!isEffect(given)) throw refused(`${path}.${name}`, given, 'a value returned by effect()');
+const checkEffects: Check = (path, value) => {
+  if (typeof value !== 'object' || value === null) throw optionError(path, value, 'an object of effects');
+  for (const [name, entry] of Object.entries(value)) {
+    if (!/^\w+$/.test(name)) throw optionError(`${path}.${name}`, name, 'a name of letters, digits and _');
+    if (!isEffect(entry)) throw optionError(`${path}.${name}`, entry, 'a value returned by effect()');
   }
 };
 
-const someInvariants: Check = (path, value) => {
-  if (typeof value !== 'object' || value === null) throw refused(path, value, 'an object of functions');
-  for (const [name, given] of Object.entries(value)) callable(`${path}.${name}`, given);
+const checkInvariants: Check = (path, value) => {
+  if (typeof value !== 'object' || value === null) throw optionError(path, value, 'an object of functions');
+  for (const [name, entry] of Object.entries(value)) callable(`${path}.${name}`, entry);
 };
 
-const someMessages: Check = (path, value) => {
+const checkMessages: Check = (path, value) => {
   listOf(isObject, 'an array of messages')(path, value);
-  if ((value as readonly unknown[]).length === 0) throw refused(path, value, 'at least one message');
+  if ((value as readonly unknown[]).length === 0) throw optionError(path, value, 'at least one message');
 };
 
 export const SEARCH_SHAPE: Shape<Required<SearchOptions<Effects>>> = {
-  effects: someEffects,
-  messages: required(someMessages),
-  depth: whole(1, 2),
-  runs: whole(2),
-  seed: whole(0),
-  invariants: someInvariants,
+  effects: checkEffects,
+  messages: required(checkMessages),
+  depth: integer(1, 2),
+  runs: integer(2),
+  seed: integer(0),
+  invariants: checkInvariants,
   print: callable,
 };
 
@@ -73,22 +73,23 @@ export async function exploreLevel<Given extends Effects>(
   // oxlint-disable-next-line no-console -- the summary line, for the test's own output
   { depth = 1, runs = 2_000, seed = 1, invariants = {}, print = console.log }: SearchOptions<Given>,
 ): Promise<Explored> {
-  const asked = process.env['EXPLORE'];
-  if (asked !== undefined && asked !== '') {
-    const { lines, isReached, failure } = await replay(level, parseCase('EXPLORE', asked));
+  const requestedCase = process.env['EXPLORE'];
+  if (requestedCase !== undefined && requestedCase !== '') {
+    const { lines, isReached, failure } = await replay(level, parseCase('EXPLORE', requestedCase));
     if (failure !== undefined) throw failure;
     // The variable applies to every exploration in a test suite, but usually targets only one.
-    if (isReached) print([`${title}: ${asked}`, ...lines, 'all invariants hold'].join('\n'));
-    else print(`${title}: ${asked}: not every step of this case was reached`);
+    if (isReached) print([`${title}: ${requestedCase}`, ...lines, 'all invariants hold'].join('\n'));
+    else print(`${title}: ${requestedCase}: not every step of this case was reached`);
     return { runs: 1, cases: 1, steps: [], notes: [], repeated: [] };
   }
   const explored = await search(level, { depth, runs, seed });
   const { runs: played, cases, steps, notes, repeated } = explored;
-  const unjudged = Object.keys(invariants).length === 0 ? repeated : [];
-  const but = [...notes, ...unjudged.map((name) => `${name} can take effect twice`)]
+  const uncheckedRepeats = Object.keys(invariants).length === 0 ? repeated : [];
+  const warnings = [...notes, ...uncheckedRepeats.map((name) => `${name} can take effect twice`)]
     .map((note) => `; ${note}`)
     .join('');
-  const drawn = played < cases ? `${played} of ${cases} runs, sampled with seed ${seed}` : `${played} runs`;
-  print(`${title}: ${drawn}, ${steps.length} steps, all invariants hold${but}`);
+  const runSummary =
+    played < cases ? `${played} of ${cases} runs, sampled with seed ${seed}` : `${played} runs`;
+  print(`${title}: ${runSummary}, ${steps.length} steps, all invariants hold${warnings}`);
   return explored;
 }

@@ -5,8 +5,14 @@
 import type { Message } from '../../core/message.ts';
 import { randomFrom } from '../engine/random.ts';
 import { FAULT_KINDS, type PlannedFault } from './case-name.ts';
-import { broken, differing, type ExploreError, notRepeatable, traceOf } from './failure.ts';
-import type { Played, RunOptions } from './verdict.ts';
+import {
+  invariantBrokenError,
+  findNondeterminism,
+  type ExploreError,
+  notRepeatableError,
+  traceOf,
+} from './failure.ts';
+import type { RunResult, RunOptions } from './verdict.ts';
 import type { Step } from './world.ts';
 
 /** The summary of a successful exploration. */
@@ -34,56 +40,62 @@ export type Level = Readonly<{
   isDeterministic: boolean;
   /** The order of single faults. By fault, crashes come first: their traces are the easiest to read. */
   order: 'by fault' | 'by step';
-  play(faults: Case, options: RunOptions): Promise<Played>;
+  play(faults: Case, options: RunOptions): Promise<RunResult>;
 }>;
 
 /** Runs the cases. Throws ExploreError at the first one that violates an invariant. */
 export async function search(level: Level, { depth, runs, seed }: Limits): Promise<Explored> {
   const { messages, isDeterministic } = level;
-  const first = await level.play([], { isTraced: true });
-  if (isDeterministic) await assertRepeats(level, first);
-  const baseline = first.facts;
-  let played = 0;
-  const check = async (faults: Case, total: number): Promise<Played> => {
-    played += 1;
+  const faultFreeRun = await level.play([], { isTraced: true });
+  if (isDeterministic) await assertDeterministic(level, faultFreeRun);
+  const baseline = faultFreeRun.facts;
+  let runCount = 0;
+  const check = async (faults: Case, total: number): Promise<RunResult> => {
+    runCount += 1;
     const run =
-      faults.length === 0 ? first : await level.play(faults, { isTraced: !isDeterministic, baseline });
+      faults.length === 0 ? faultFreeRun : await level.play(faults, { isTraced: !isDeterministic, baseline });
     if (run.violations.length === 0) return run;
     const traced = isDeterministic ? await level.play(faults, { isTraced: true, baseline }) : run;
     const [violation] = traced.violations;
-    if (violation === undefined) throw notRepeatable(faults);
-    throw broken({ faults, violation, played: traced, messages, place: `run ${played} of ${total}` });
+    if (violation === undefined) throw notRepeatableError(faults);
+    throw invariantBrokenError({
+      faults,
+      violation,
+      played: traced,
+      messages,
+      place: `run ${runCount} of ${total}`,
+    });
   };
 
-  const groups = level.order === 'by step' ? first.steps.map((step) => [step]) : [first.steps];
+  const groups = level.order === 'by step' ? faultFreeRun.steps.map((step) => [step]) : [faultFreeRun.steps];
   const singles = groups.flatMap(faultsAt).map((fault): Case => [fault]);
-  const chosen = draw(singles, runs - 1, seed);
-  await check([], 1 + chosen.length);
+  const sampledSingles = sampleCases(singles, runs - 1, seed);
+  await check([], 1 + sampledSingles.length);
   const pairs: Case[] = [];
   const repeated = new Set<string | undefined>();
-  for (const single of chosen) {
-    const run = await check(single, 1 + chosen.length);
+  for (const single of sampledSingles) {
+    const run = await check(single, 1 + sampledSingles.length);
     repeated.add(run.repeated());
-    if (depth === 2) pairs.push(...followedBy(single, run.steps));
+    if (depth === 2) pairs.push(...pairsStartingWith(single, run.steps));
   }
-  const drawn = draw(pairs, runs - played, seed);
-  const total = played + drawn.length;
-  for (const pair of drawn) await check(pair, total);
-  const steps = first.steps.filter(({ kind }) => kind !== 'message').map(({ id }) => id);
+  const sampledPairs = sampleCases(pairs, runs - runCount, seed);
+  const total = runCount + sampledPairs.length;
+  for (const pair of sampledPairs) await check(pair, total);
+  const steps = faultFreeRun.steps.filter(({ kind }) => kind !== 'message').map(({ id }) => id);
   return {
-    runs: played,
+    runs: runCount,
     cases: 1 + singles.length + pairs.length,
     steps,
-    notes: notesOn(first),
+    notes: warningsFor(faultFreeRun),
     repeated: [...repeated].filter((name) => name !== undefined),
   };
 }
 
 /** Warns about work that even the fault-free run skips, because comparing runs cannot detect it. */
-function notesOn({ facts, sharedKeys }: Played): readonly string[] {
-  const givenUp = facts.filter(({ isGivenUp }) => isGivenUp).length;
+function warningsFor({ facts, sharedKeys }: RunResult): readonly string[] {
+  const failedCount = facts.filter(({ isGivenUp }) => isGivenUp).length;
   return [
-    ...(givenUp === 0 ? [] : [`messages given up even without a fault: ${givenUp}`]),
+    ...(failedCount === 0 ? [] : [`messages given up even without a fault: ${failedCount}`]),
     ...new Set(
       sharedKeys.map((name) => `${name} ignored a call that reused another message’s idempotency key`),
     ),
@@ -96,21 +108,27 @@ export async function replay(
   faults: Case,
 ): Promise<Readonly<{ lines: readonly string[]; isReached: boolean; failure?: ExploreError }>> {
   const { messages } = level;
-  const first = await level.play([], { isTraced: true });
-  const played =
-    faults.length === 0 ? first : await level.play(faults, { isTraced: true, baseline: first.facts });
-  const lines = traceOf(played.lines, messages);
-  const isReached = played.unreached.length === 0;
-  const [violation] = played.violations;
+  const faultFreeRun = await level.play([], { isTraced: true });
+  const run =
+    faults.length === 0
+      ? faultFreeRun
+      : await level.play(faults, { isTraced: true, baseline: faultFreeRun.facts });
+  const lines = traceOf(run.lines, messages);
+  const isReached = run.unreached.length === 0;
+  const [violation] = run.violations;
   if (violation === undefined) return { lines, isReached };
-  return { lines, isReached, failure: broken({ faults, violation, played, messages, place: 'one run' }) };
+  return {
+    lines,
+    isReached,
+    failure: invariantBrokenError({ faults, violation, played: run, messages, place: 'one run' }),
+  };
 }
 
-async function assertRepeats(level: Level, first: Played): Promise<void> {
+async function assertDeterministic(level: Level, faultFreeRun: RunResult): Promise<void> {
   // Let real time pass, so that a handler that reads the system clock gets a different value. This avoids timers
   // because a test may have faked them.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
-  const difference = differing(first, await level.play([], { isTraced: true }));
+  const difference = findNondeterminism(faultFreeRun, await level.play([], { isTraced: true }));
   if (difference !== undefined) throw difference;
 }
 
@@ -121,23 +139,23 @@ const faultsAt = (steps: readonly Step[]): readonly PlannedFault[] =>
   );
 
 /** Pairs the fault with each fault that can occur later in the resulting run. */
-function followedBy(single: Case, steps: readonly Step[]): readonly Case[] {
-  const struck = steps.findIndex(({ id }) => id === single[0]?.step);
-  return faultsAt(steps.slice(struck + 1)).map((second) => [...single, second]);
+function pairsStartingWith(single: Case, steps: readonly Step[]): readonly Case[] {
+  const faultIndex = steps.findIndex(({ id }) => id === single[0]?.step);
+  return faultsAt(steps.slice(faultIndex + 1)).map((second) => [...single, second]);
 }
 
 /** At most `runs` of the cases, in their order. */
-function draw(cases: readonly Case[], runs: number, seed: number): readonly Case[] {
+function sampleCases(cases: readonly Case[], runs: number, seed: number): readonly Case[] {
   if (cases.length <= runs) return cases;
   const random = randomFrom(seed);
-  const places = Array.from(cases.keys());
+  const indices = Array.from(cases.keys());
   // The first places of a shuffle: https://en.wikipedia.org/wiki/Fisher–Yates_shuffle
-  for (let place = 0; place < runs; place += 1) {
-    const other = place + random.upTo(places.length - place);
-    [places[place], places[other]] = [places[other] as number, places[place] as number];
+  for (let index = 0; index < runs; index += 1) {
+    const other = index + random.upTo(indices.length - index);
+    [indices[index], indices[other]] = [indices[other] as number, indices[index] as number];
   }
-  return places
+  return indices
     .slice(0, runs)
-    .toSorted((one, other) => one - other)
-    .map((place) => cases[place] as Case);
+    .toSorted((left, other) => left - other)
+    .map((index) => cases[index] as Case);
 }

@@ -16,12 +16,12 @@ import type { Deliver } from './deliveries.ts';
 import type { Machine } from './machine.ts';
 import { SOURCE } from './messages.ts';
 import type { Observed } from './observed.ts';
-import { shown } from './shown.ts';
+import { formatForTrace } from './shown.ts';
 import { storeUnavailable } from '../../core/errors.ts';
-import { PROMISES, type StepKind, type World } from './world.ts';
+import { BUILT_IN_INVARIANTS, type StepKind, type World } from './world.ts';
 
 /** The shared state of a run. */
-export type Ground = Readonly<{
+export type RunContext = Readonly<{
   world: World;
   observed: Observed;
   /** The messages that come in. */
@@ -61,7 +61,7 @@ export type Pass = Readonly<{
 }>;
 
 /** The stores of one run. */
-type Opened<Given> = Readonly<{
+type OpenedStage<Given> = Readonly<{
   /** Starts a process. `handler` is the user's, made for this process. */
   start(machine: Machine, publisher: Publisher, handler: Given): Service;
   /** Whether a publish comes in again as a delivery, at its `deliverAt` if it has one, whatever its topic. Default: no. */
@@ -77,7 +77,7 @@ type Opened<Given> = Readonly<{
 export type Stage<Given> = Readonly<{
   /** Whether its handler has a transaction. */
   hasDocuments?: true;
-  open(ground: Ground): Opened<Given>;
+  open(runContext: RunContext): OpenedStage<Given>;
 }>;
 
 export const CONSUMER = 'handler';
@@ -97,10 +97,10 @@ export const deliverTo =
     });
 
 /** Wraps the handler to record when it starts and finishes. `leaseOf` names the resource that its token belongs to. */
-export function watched<Received extends Message, Given extends Context>(
-  { world, observed, indexOf, dueMs }: Ground,
+export function observeHandler<Received extends Message, Given extends Context>(
+  { world, observed, indexOf, dueMs }: RunContext,
   handler: (message: Received, context: Given) => Promise<Outcome>,
-  how: Readonly<{
+  options: Readonly<{
     /** What says that it is done: its acknowledgement, or a commit, within which it may be called again. */
     endsBy: 'ack' | 'commit';
     /** Whether it runs under a lease. */
@@ -114,42 +114,42 @@ export function watched<Received extends Message, Given extends Context>(
     const index = indexOf(message);
     const run = async (): Promise<Outcome> => {
       if (index === undefined) return handler(message, context);
-      const due = how.isTimed === true ? dueMs(message) : undefined;
+      const due = options.isTimed === true ? dueMs(message) : undefined;
       if (due !== undefined && world.clock.now() < due)
         world.broke(
-          PROMISES.early,
+          BUILT_IN_INVARIANTS.early,
           `The handler started ${due - world.clock.now()} ms before the message was due.`,
           index,
         );
-      const lease = { lease: String(index), mayRerun: how.endsBy === 'commit' };
-      const ended = how.isLeased ? observed.began(index, context, lease) : undefined;
+      const lease = { lease: String(index), mayRerun: options.endsBy === 'commit' };
+      const markEnded = options.isLeased ? observed.began(index, context, lease) : undefined;
       try {
         const outcome = await handler(message, context);
         const isDone = (outcome as Outcome | undefined)?.kind === 'ack';
         // Report this before any fault is injected, because an error in an unawaited call would crash the test process.
-        const floating =
+        const unawaitedCall =
           isDone && !world.hasFaults
             ? [...world.unanswered].find(({ activity }) => activity === world.current())
             : undefined;
-        if (floating !== undefined)
+        if (unawaitedCall !== undefined)
           world.broke(
-            PROMISES.awaited,
-            `The handler finished before ${floating.name} returned. Is an await missing?`,
+            BUILT_IN_INVARIANTS.awaited,
+            `The handler finished before ${unawaitedCall.name} returned. Is an await missing?`,
             index,
           );
-        if (isDone && how.endsBy === 'ack') observed.completed(index);
+        if (isDone && options.endsBy === 'ack') observed.completed(index);
         return outcome;
       } finally {
-        ended?.();
+        markEnded?.();
       }
     };
-    return aboutMessage({ world, indexOf }, message, run);
+    return runForMessage({ world, indexOf }, message, run);
   };
 }
 
 /** Runs `work` as being about that message: a held one runs in the delivery of another. */
-export function aboutMessage<Value>(
-  { world, indexOf }: Pick<Ground, 'world' | 'indexOf'>,
+export function runForMessage<Value>(
+  { world, indexOf }: Pick<RunContext, 'world' | 'indexOf'>,
   message: Message,
   work: () => Value,
 ): Value {
@@ -160,7 +160,7 @@ export function aboutMessage<Value>(
 }
 
 /** What the message of the current delivery is called in a trace. */
-export function currentName({ world, messages }: Ground): string {
+export function currentMessageName({ world, messages }: RunContext): string {
   const message = messages[world.current()?.message ?? -1];
   if (message === undefined) return '';
   return message.attributes[SAGA_ATTRIBUTE.sagaId] ?? message.attributes[ATTRIBUTE.dedupId] ?? message.id;
@@ -177,12 +177,12 @@ export function storeSteps<Store extends object>(
   store: Store,
   prefix: string,
   kinds: Readonly<{ [Name in keyof Store as Store[Name] extends Method ? Name : never]?: StepKind }>,
-  ground: Ground,
+  runContext: RunContext,
 ): Store {
   const methods = store as Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>;
   const wrapped = Object.entries(kinds as Readonly<Record<string, StepKind>>).map(([method, kind]) => {
     const call = (...args: unknown[]): Promise<unknown> =>
-      storeCall(machine, `${prefix}/${method}`, kind, ground, async () => methods[method]?.(...args));
+      storeCall(machine, `${prefix}/${method}`, kind, runContext, async () => methods[method]?.(...args));
     return [method, call] as const;
   });
   return { ...store, ...Object.fromEntries(wrapped) };
@@ -193,14 +193,14 @@ export const storeCall = <Value>(
   machine: Machine,
   name: string,
   kind: StepKind,
-  ground: Ground,
+  runContext: RunContext,
   apply: () => Promise<Value>,
 ): Promise<Value> =>
   machine.call({
     name,
     kind,
-    about: () => `${name} ${currentName(ground)}`.trim(),
+    about: () => `${name} ${currentMessageName(runContext)}`.trim(),
     apply,
-    answer: (value) => (value === undefined && kind !== 'read' ? 'ok' : shown(value)),
+    answer: (value) => (value === undefined && kind !== 'read' ? 'ok' : formatForTrace(value)),
     lost: storeUnavailable,
   });

@@ -6,9 +6,9 @@ import { textOf } from '../../core/errors.ts';
 import type { Message } from '../../core/message.ts';
 import type { PlannedFault } from './case-name.ts';
 import type { AppliedCalls, Effects, Service } from './effect.ts';
-import { compare, type Facts } from './facts.ts';
+import { compareWithBaseline, type RunFacts } from './facts.ts';
 import { originalsOf } from './messages.ts';
-import type { Ended, Observed, PublishedMessage } from './observed.ts';
+import type { MessageOutcome, Observed, PublishedMessage } from './observed.ts';
 import { jsonOf } from './shown.ts';
 import type { Line, Step, Violation, World } from './world.ts';
 
@@ -22,7 +22,7 @@ export type Seen = Readonly<{
    * Each message's outcome, such as `ack handled`, `dead letter CODE`, `dead job CODE` or `saga completed`. An
    * unfinished message has undefined.
    */
-  outcomes: readonly Ended[];
+  outcomes: readonly MessageOutcome[];
   /** The committed documents, by ID. It is empty if the stage has no transactions. */
   documents: Readonly<Record<string, unknown>>;
 }>;
@@ -38,13 +38,13 @@ export type Scenario = Readonly<{
 }>;
 
 /** `baseline` is the work of the fault-free run. It is absent for that run itself. */
-export type RunOptions = Readonly<{ isTraced: boolean; baseline?: Facts }>;
+export type RunOptions = Readonly<{ isTraced: boolean; baseline?: RunFacts }>;
 
-export type Played = Readonly<{
+export type RunResult = Readonly<{
   steps: readonly Step[];
   lines: readonly Line[];
   violations: readonly Violation[];
-  facts: Facts;
+  facts: RunFacts;
   unreached: readonly PlannedFault[];
   /** Every applied call, message and document in full, where the lines of a trace are shortened. */
   results(): readonly string[];
@@ -53,7 +53,7 @@ export type Played = Readonly<{
   sharedKeys: Service['sharedKeys'];
 }>;
 
-type Finished = Readonly<{
+type FinishedRun = Readonly<{
   world: World;
   observed: Observed;
   services: ReadonlyMap<string, Service>;
@@ -62,29 +62,31 @@ type Finished = Readonly<{
   before?: Seen['documents'];
 }>;
 
-export async function judge(
+export async function evaluateRun(
   { messages, invariants }: Scenario,
-  { world, observed, services, documents, before }: Finished,
+  { world, observed, services, documents, before }: FinishedRun,
   { baseline }: RunOptions,
-): Promise<Played> {
+): Promise<RunResult> {
   const originals = originalsOf(messages);
   // With several messages a fault may change their order, and so rightly change what is written.
-  const changed =
+  const changedCount =
     before !== undefined && originals.every((index) => index === 0)
       ? Object.keys({ ...before, ...documents }).filter((id) => jsonOf(before[id]) !== jsonOf(documents[id]))
           .length
       : undefined;
   const facts = observed
     .facts()
-    .map((one, index) => (index === 0 && changed !== undefined ? { ...one, changed } : one));
-  if (baseline !== undefined) compare(world, facts, baseline);
+    .map((messageFacts, index) =>
+      index === 0 && changedCount !== undefined ? { ...messageFacts, changed: changedCount } : messageFacts,
+    );
+  if (baseline !== undefined) compareWithBaseline(world, facts, baseline);
   const { published, deadLetters } = observed;
   const outcomes = originals.map((index) => observed.outcomes[index]);
   const seen: Seen = { effects: Object.fromEntries(services), published, deadLetters, outcomes, documents };
-  for (const [name, holds] of Object.entries(invariants)) {
+  for (const [name, invariant] of Object.entries(invariants)) {
     try {
-      const answer = await holds(seen);
-      if (answer !== undefined && !answer) world.broke(name, `The invariant returned ${jsonOf(answer)}.`);
+      const result = await invariant(seen);
+      if (result !== undefined && !result) world.broke(name, `The invariant returned ${jsonOf(result)}.`);
     } catch (error) {
       world.broke(name, textOf(error));
     }

@@ -9,7 +9,7 @@ import { type VirtualClock, virtualClock } from '../virtual-clock.ts';
 import type { FaultKind, PlannedFault } from './case-name.ts';
 
 /** The names of the built-in invariants. They are public through `ExploreError.invariant`. */
-export const PROMISES = {
+export const BUILT_IN_INVARIANTS = {
   lost: 'nothing is lost',
   awaited: 'the handler waits for its effects',
   tokens: 'tokens grow',
@@ -25,7 +25,7 @@ export const PROMISES = {
 /** The kind of a step determines which faults apply to it. */
 export type StepKind = 'write' | 'read' | 'ack' | 'message';
 
-const CALL: readonly FaultKind[] = [
+const WRITE_FAULTS: readonly FaultKind[] = [
   'crash-before',
   'crash-after',
   'lost-reply',
@@ -36,8 +36,8 @@ const CALL: readonly FaultKind[] = [
 ];
 
 /** For a read, a lost reply is the same as an error, and a late call changes nothing. */
-const FAULTS_OF: Readonly<Record<StepKind, readonly FaultKind[]>> = {
-  write: CALL,
+const FAULTS_BY_STEP_KIND: Readonly<Record<StepKind, readonly FaultKind[]>> = {
+  write: WRITE_FAULTS,
   read: ['crash-before', 'error', 'stall'],
   ack: ['crash-before', 'error', 'again'],
   message: ['late'],
@@ -92,7 +92,7 @@ export type World = Readonly<{
 const activities = new AsyncLocalStorage<Activity>();
 
 /** The limit per name and delivery. At one millisecond per call, the time limit alone would allow millions of calls. */
-const MOST_CALLS = 5_000;
+const MAX_CALLS = 5_000;
 
 /** Where a call comes from that no delivery and no pass has made. */
 const BACKGROUND = 'background';
@@ -103,14 +103,14 @@ export const inSameActivity = (callback: () => void): (() => void) => {
   return activity === undefined ? callback : () => activities.run(activity, callback);
 };
 
-export function newWorld(faults: readonly PlannedFault[], isTraced: boolean): World {
+export function createWorld(faults: readonly PlannedFault[], isTraced: boolean): World {
   const clock = virtualClock();
-  const planned = new Map(faults.map(({ step, kind }) => [step, kind]));
+  const plannedFaults = new Map(faults.map(({ step, kind }) => [step, kind]));
   const steps: Step[] = [];
   const lines: Line[] = [];
   const violations: Violation[] = [];
   let isHalted = false;
-  const begun = new Map<string, number>();
+  const activityCounts = new Map<string, number>();
   const background = activity(BACKGROUND, `@${BACKGROUND}1`, undefined, undefined);
 
   return {
@@ -123,10 +123,10 @@ export function newWorld(faults: readonly PlannedFault[], isTraced: boolean): Wo
     unanswered: new Set(),
     isHalted: () => isHalted,
     current: () => activities.getStore(),
-    within: (one, work) => activities.run(one, work),
+    within: (subject, work) => activities.run(subject, work),
     begin(kind, message, repeat) {
-      const number = (begun.get(kind) ?? 0) + 1;
-      begun.set(kind, number);
+      const number = (activityCounts.get(kind) ?? 0) + 1;
+      activityCounts.set(kind, number);
       const isDelivery = kind === DELIVERY;
       const suffix = isDelivery ? (number === 1 ? '' : `@${number}`) : `@${kind}${number}`;
       return activity(`${kind} ${number}`, suffix, message, repeat);
@@ -135,25 +135,30 @@ export function newWorld(faults: readonly PlannedFault[], isTraced: boolean): Wo
       const { counts, suffix, repeat } = activities.getStore() ?? background;
       const number = (counts.get(name) ?? 0) + 1;
       counts.set(name, number);
-      if (number === MOST_CALLS) {
+      if (number === MAX_CALLS) {
         isHalted = true;
-        const text = `${name} was called ${MOST_CALLS} times in one delivery. Check for an endless loop: an effect without a fake returns undefined.`;
-        violations.push({ invariant: PROMISES.ends, text });
+        const text = `${name} was called ${MAX_CALLS} times in one delivery. Check for an endless loop: an effect without a fake returns undefined.`;
+        violations.push({ invariant: BUILT_IN_INVARIANTS.ends, text });
       }
       const id = `${name}#${number}${suffix}`;
-      const possible = FAULTS_OF[kind];
-      steps.push({ id, kind, faults: repeat ? possible : possible.filter((one) => one !== 'duplicate') });
-      const fault = planned.get(id);
-      planned.delete(id);
+      const possibleFaults = FAULTS_BY_STEP_KIND[kind];
+      steps.push({
+        id,
+        kind,
+        faults: repeat ? possibleFaults : possibleFaults.filter((subject) => subject !== 'duplicate'),
+      });
+      const fault = plannedFaults.get(id);
+      plannedFaults.delete(id);
       return { id, fault };
     },
-    say(text, one = activities.getStore() ?? background) {
-      if (isTraced) lines.push({ atMs: clock.monotonic(), label: one.label, text, message: one.message });
+    say(text, subject = activities.getStore() ?? background) {
+      if (isTraced)
+        lines.push({ atMs: clock.monotonic(), label: subject.label, text, message: subject.message });
     },
     broke(invariant, text, message) {
       violations.push({ invariant, text, message });
     },
-    unreached: () => [...planned].map(([step, kind]) => ({ step, kind })),
+    unreached: () => [...plannedFaults].map(([step, kind]) => ({ step, kind })),
   };
 }
 

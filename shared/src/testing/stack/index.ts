@@ -3,15 +3,15 @@
  * is killed at each of its calls to the local stack.
  */
 import type { Clock } from '../../core/clock.ts';
-import { refused } from '../../core/errors.ts';
+import { optionError } from '../../core/errors.ts';
 import type { Handler } from '../../core/handler.ts';
 import { type Check, checkOptions, port, required } from '../../core/options.ts';
 import type { Sweep } from '../../core/sweep.ts';
 import type { Effects } from '../explore/effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from '../explore/options.ts';
 import type { Explored, Level } from '../explore/search.ts';
-import { type LocalStack, variablesOf } from './local-stack.ts';
-import { playOnStack } from './play.ts';
+import { type LocalStack, environmentFor } from './local-stack.ts';
+import { runOnStack } from './play.ts';
 import { startProcesses } from './processes.ts';
 
 export type { LocalStack } from './local-stack.ts';
@@ -33,9 +33,9 @@ export type StackExploreOptions<Given extends Effects> = SearchOptions<Given> &
     module: URL;
   }>;
 
-const aFileUrl: Check = (path, value) => {
+const checkFileUrl: Check = (path, value) => {
   if (value instanceof URL && value.protocol === 'file:') return;
-  throw refused(path, value, "a file URL, for example new URL('service.ts', import.meta.url)");
+  throw optionError(path, value, "a file URL, for example new URL('service.ts', import.meta.url)");
 };
 
 /**
@@ -60,18 +60,18 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
   options: StackExploreOptions<Given>,
 ): Promise<Explored> {
   port(['save', 'load', 'documents'], 'a stack from startStack()')('stack', stack);
-  checkOptions<StackExploreOptions<Effects>>(options, { module: required(aFileUrl), ...SEARCH_SHAPE });
+  checkOptions<StackExploreOptions<Effects>>(options, { module: required(checkFileUrl), ...SEARCH_SHAPE });
   const scenario = scenarioOf(options, Math.floor(stack.clock.now()));
   const saved = stack.save();
-  const processes = startProcesses(options.module, variablesOf(stack));
+  const processes = startProcesses(options.module, environmentFor(stack));
   const level: Level = {
     messages: scenario.messages,
     isDeterministic: false,
     // The next process loads while the faults between two crashes are played.
     order: 'by step',
-    async play(faults, how) {
+    async play(faults, runOptions) {
       try {
-        return await playOnStack({ ...scenario, stack, processes }, faults, how);
+        return await runOnStack({ ...scenario, stack, processes }, faults, runOptions);
       } finally {
         await stack.load(saved);
       }

@@ -9,7 +9,7 @@ type Action = Readonly<
   { type: 'kill-caller'; when: 'before' | 'after' } | { type: 'fail'; code: string } | { type: 'lose-reply' }
 >;
 
-export type RpcVerdict = Readonly<{ action?: Action | undefined; applied?(status: string): void }>;
+export type RpcDecision = Readonly<{ action?: Action | undefined; applied?(status: string): void }>;
 
 /** The stack that `startStack()` from `pubsub-guarantees-emulator` resolves to. */
 export type LocalStack = Readonly<{
@@ -17,7 +17,7 @@ export type LocalStack = Readonly<{
   clock: Readonly<{ now(): number; advance(milliseconds: number): Promise<unknown> }>;
   faults: Readonly<{
     attachCaller(
-      caller: Readonly<{ kill(): Promise<unknown>; onCall(call: Rpc): Promise<RpcVerdict> }>,
+      caller: Readonly<{ kill(): Promise<unknown>; onCall(call: Rpc): Promise<RpcDecision> }>,
     ): () => void;
   }>;
   documents(): Readonly<Record<string, unknown>>;
@@ -37,12 +37,12 @@ export const ACTIONS: Readonly<Partial<Record<FaultKind, Action>>> = {
 };
 
 /** For a service that the stack does not run: without a variable its client would call Google. */
-const NOWHERE = '127.0.0.1:1';
+const UNREACHABLE_ADDRESS = '127.0.0.1:1';
 
-export const variablesOf = ({ addresses }: LocalStack): Readonly<Record<string, string>> => ({
-  PUBSUB_EMULATOR_HOST: addresses.pubsub ?? NOWHERE,
-  FIRESTORE_EMULATOR_HOST: addresses.firestore ?? NOWHERE,
-  CLOUD_TASKS_EMULATOR_HOST: addresses.tasks ?? NOWHERE,
+export const environmentFor = ({ addresses }: LocalStack): Readonly<Record<string, string>> => ({
+  PUBSUB_EMULATOR_HOST: addresses.pubsub ?? UNREACHABLE_ADDRESS,
+  FIRESTORE_EMULATOR_HOST: addresses.firestore ?? UNREACHABLE_ADDRESS,
+  CLOUD_TASKS_EMULATOR_HOST: addresses.tasks ?? UNREACHABLE_ADDRESS,
   GOOGLE_CLOUD_PROJECT: addresses.project,
   METADATA_SERVER_DETECTION: 'none',
 });

@@ -7,18 +7,21 @@ import { fork } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
-import type { Answer, EffectCall, FromService, ToService } from './protocol.ts';
+import type { ServiceResponse, EffectCall, FromService, ToService } from './protocol.ts';
 
 export type ServiceProcess = Readonly<{
   /** One request at a time. Resolves with undefined when the process has ended. */
-  ask(request: ToService, onEffect?: (call: EffectCall) => Promise<unknown>): Promise<Answer | undefined>;
+  ask(
+    request: ToService,
+    onEffect?: (call: EffectCall) => Promise<unknown>,
+  ): Promise<ServiceResponse | undefined>;
   tell(request: ToService): void;
   /** SIGKILL. Resolves when the process is gone. */
   kill(): Promise<void>;
   isAlive(): boolean;
   isBusy(): boolean;
   /** The end of its standard error, unless it was killed. */
-  whyEnded(): string | undefined;
+  describeExit(): string | undefined;
 }>;
 
 export type Processes = Readonly<{
@@ -28,26 +31,26 @@ export type Processes = Readonly<{
 }>;
 
 /** Processes that load ahead, from the first crash on. */
-const SPARES = 2;
-const KEPT_CHARACTERS = 2_000;
+const SPARE_PROCESSES = 2;
+const MAX_STDERR_LENGTH = 2_000;
 /** Flags by which Node finds and reads modules. Those of a test runner or a debugger must not be passed on. */
-const LOADING =
+const MODULE_LOADING_FLAGS =
   /^(?:-C|-r|--conditions|--import|--require|--(?:experimental-)?(?:loader|strip-types|transform-types))(?:=|$)/;
 
 export function startProcesses(module: URL, variables: Readonly<Record<string, string>>): Processes {
-  let all: ServiceProcess[] = [];
+  let processes: ServiceProcess[] = [];
   let spares = 0;
   return {
     idle() {
-      if (!all.every((one) => one.isAlive())) spares = SPARES;
-      all = all.filter((one) => one.isAlive());
+      if (!processes.every((serviceProcess) => serviceProcess.isAlive())) spares = SPARE_PROCESSES;
+      processes = processes.filter((serviceProcess) => serviceProcess.isAlive());
       for (;;) {
-        const [first, ...others] = all.filter((one) => !one.isBusy());
+        const [first, ...others] = processes.filter((serviceProcess) => !serviceProcess.isBusy());
         if (first !== undefined && others.length >= spares) return first;
-        all.push(startProcess(module, variables));
+        processes.push(startProcess(module, variables));
       }
     },
-    close: async () => void (await Promise.all(all.map((one) => one.kill()))),
+    close: async () => void (await Promise.all(processes.map((serviceProcess) => serviceProcess.kill()))),
   };
 }
 
@@ -56,24 +59,25 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
   const child = fork(main, [module.href], {
     // Node's own default place for the cache: https://nodejs.org/api/module.html#module-compile-cache
     env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env, ...variables },
-    execArgv: process.execArgv.filter((flag, at, flags) =>
-      LOADING.test(flag.startsWith('-') ? flag : (flags[at - 1] ?? '')),
+    execArgv: process.execArgv.filter((flag, index, flags) =>
+      MODULE_LOADING_FLAGS.test(flag.startsWith('-') ? flag : (flags[index - 1] ?? '')),
     ),
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
-  let errors = '';
+  let stderrTail = '';
   let hasEnded = false;
-  let asked:
-    | Readonly<{ resolve(answer?: Answer): void; onEffect: Parameters<ServiceProcess['ask']>[1] }>
+  let pendingRequest:
+    | Readonly<{ resolve(response?: ServiceResponse): void; onEffect: Parameters<ServiceProcess['ask']>[1] }>
     | undefined;
-  const settle = (answer?: Answer): void => {
-    asked?.resolve(answer);
-    asked = undefined;
+  const settle = (response?: ServiceResponse): void => {
+    pendingRequest?.resolve(response);
+    pendingRequest = undefined;
   };
-  const keep = (text: string): void => void (errors = (errors + text).slice(-KEPT_CHARACTERS));
-  child.stderr?.setEncoding('utf8').on('data', keep);
-  child.on('error', (error) => keep(error.message));
+  const appendStderr = (text: string): void =>
+    void (stderrTail = (stderrTail + text).slice(-MAX_STDERR_LENGTH));
+  child.stderr?.setEncoding('utf8').on('data', appendStderr);
+  child.on('error', (error) => appendStderr(error.message));
   const ended = new Promise<void>((resolve) =>
     child.once('close', () => {
       hasEnded = true;
@@ -82,14 +86,14 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
     }),
   );
   // A message to a process that has just died is lost: its end is the answer.
-  const tell = (request: ToService): void => void child.send(request, () => {});
+  const sendMessage = (request: ToService): void => void child.send(request, () => {});
   const serve = async (effect: EffectCall): Promise<void> => {
     const { call } = effect;
     try {
-      if (asked?.onEffect === undefined) throw new Error('An effect was called outside a delivery.');
-      tell({ kind: 'returned', call, value: await asked.onEffect(effect) });
+      if (pendingRequest?.onEffect === undefined) throw new Error('An effect was called outside a delivery.');
+      sendMessage({ kind: 'returned', call, value: await pendingRequest.onEffect(effect) });
     } catch (error) {
-      tell({
+      sendMessage({
         kind: 'threw',
         call,
         code: codeOf(error),
@@ -98,25 +102,25 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
       });
     }
   };
-  child.on('message', (said: FromService) => {
+  child.on('message', (message: FromService) => {
     if (child.killed) return;
-    if (said.kind === 'answer') settle(said);
-    else if (said.kind === 'effect') void serve(said);
+    if (message.kind === 'answer') settle(message);
+    else if (message.kind === 'effect') void serve(message);
   });
   return {
     ask: (request, onEffect) =>
       new Promise((resolve) => {
         if (hasEnded) return resolve(undefined);
-        asked = { resolve, onEffect };
-        tell(request);
+        pendingRequest = { resolve, onEffect };
+        sendMessage(request);
       }),
-    tell,
+    tell: sendMessage,
     kill() {
       child.kill('SIGKILL');
       return ended;
     },
     isAlive: () => !hasEnded,
-    isBusy: () => asked !== undefined,
-    whyEnded: () => (child.killed ? undefined : errors.trim()),
+    isBusy: () => pendingRequest !== undefined,
+    describeExit: () => (child.killed ? undefined : stderrTail.trim()),
   };
 }

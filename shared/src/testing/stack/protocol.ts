@@ -21,6 +21,6 @@ export type EffectCall = Readonly<{
 }>;
 
 /** The answer to `begin`, `deliver` and `sweep`. `isDone`: the message is acknowledged, or the sweep has left nothing due. */
-export type Answer = Readonly<{ kind: 'answer'; isDone: boolean; text: string }>;
+export type ServiceResponse = Readonly<{ kind: 'answer'; isDone: boolean; text: string }>;
 
-export type FromService = EffectCall | Answer;
+export type FromService = EffectCall | ServiceResponse;

@@ -12,83 +12,83 @@ import { settle } from '../../receive/settle.ts';
 import { doubleOf } from '../explore/effect.ts';
 import { CONSUMER, deliverTo } from '../explore/stage.ts';
 import type { StackService } from './index.ts';
-import type { Answer, FromService, ToService } from './protocol.ts';
+import type { ServiceResponse, FromService, ToService } from './protocol.ts';
 
-type Made = ReturnType<StackService>;
+type ServiceInstance = ReturnType<StackService>;
 
-const loading = import(process.argv[2] ?? '') as Promise<{ service: StackService }>;
+const moduleImport = import(process.argv[2] ?? '') as Promise<{ service: StackService }>;
 
 let aheadMs = 0;
-const machine = systemClock();
+const realClock = systemClock();
 const clock: Clock = {
-  now: () => machine.now() + aheadMs,
-  monotonic: () => machine.monotonic() + aheadMs,
-  after: machine.after,
+  now: () => realClock.now() + aheadMs,
+  monotonic: () => realClock.monotonic() + aheadMs,
+  after: realClock.after,
 };
 
-let made: Made;
+let instance: ServiceInstance;
 let calls = 0;
-const waiting = new Map<number, PromiseWithResolvers<unknown>>();
+const pendingCalls = new Map<number, PromiseWithResolvers<unknown>>();
 const send = (message: FromService): void => void process.send?.(message);
 
 async function callEffect(effect: string, method: string, args: unknown[]): Promise<unknown> {
   const call = (calls += 1);
   send({ kind: 'effect', call, effect, method, args });
-  const answered = Promise.withResolvers();
-  waiting.set(call, answered);
-  return answered.promise.finally(() => waiting.delete(call));
+  const pendingCall = Promise.withResolvers();
+  pendingCalls.set(call, pendingCall);
+  return pendingCall.promise.finally(() => pendingCalls.delete(call));
 }
 
 async function begin(effects: readonly string[]): Promise<void> {
-  const { service } = await loading;
+  const { service } = await moduleImport;
   callable('The export "service" of the module', service);
   const doubles = effects.map(
     (name) => [name, doubleOf((method, args) => callEffect(name, method, args))] as const,
   );
-  made = service(Object.fromEntries(doubles), { clock });
-  callable('service().handler', made.handler);
-  answer({ isDone: true, text: '' });
+  instance = service(Object.fromEntries(doubles), { clock });
+  callable('service().handler', instance.handler);
+  respond({ isDone: true, text: '' });
 }
 
 async function deliver(message: Message): Promise<void> {
-  const outcome = await deliverTo(made.handler, { clock })(message);
-  if (outcome.kind === 'ack') return answer({ isDone: true, text: `ack ${outcome.reason}` });
+  const outcome = await deliverTo(instance.handler, { clock })(message);
+  if (outcome.kind === 'ack') return respond({ isDone: true, text: `ack ${outcome.reason}` });
   const isDone = settle(outcome) === 'ack';
   const code = codeOf(outcome.error);
-  answer({ isDone, text: isDone ? `dead letter ${code}` : `nack: ${code}: ${textOf(outcome.error)}` });
+  respond({ isDone, text: isDone ? `dead letter ${code}` : `nack: ${code}: ${textOf(outcome.error)}` });
 }
 
 async function sweep(): Promise<void> {
   try {
-    const { due = 0, done = 0 } = (await made.sweep?.(contextFor(clock, { consumer: CONSUMER }))) ?? {};
-    answer({ isDone: done >= due, text: due === 0 ? '' : `finished ${done} of ${due} due items` });
+    const { due = 0, done = 0 } = (await instance.sweep?.(contextFor(clock, { consumer: CONSUMER }))) ?? {};
+    respond({ isDone: done >= due, text: due === 0 ? '' : `finished ${done} of ${due} due items` });
   } catch (error) {
-    answer({ isDone: false, text: `the sweep failed: ${textOf(error)}` });
+    respond({ isDone: false, text: `the sweep failed: ${textOf(error)}` });
   }
 }
 
-function answer(what: Omit<Answer, 'kind'>): void {
+function respond(response: Omit<ServiceResponse, 'kind'>): void {
   // A process that is killed writes no cache by itself.
   flushCompileCache();
-  send({ kind: 'answer', ...what });
+  send({ kind: 'answer', ...response });
 }
 
 process.on('disconnect', () => process.exit());
-process.on('message', (asked: ToService) => {
-  switch (asked.kind) {
+process.on('message', (request: ToService) => {
+  switch (request.kind) {
     case 'begin':
-      return void begin(asked.effects);
+      return void begin(request.effects);
     case 'clock':
-      return void (aheadMs = Math.max(aheadMs, asked.aheadMs));
+      return void (aheadMs = Math.max(aheadMs, request.aheadMs));
     case 'deliver':
-      return void deliver(asked.message);
+      return void deliver(request.message);
     case 'sweep':
       return void sweep();
     case 'returned':
-      return waiting.get(asked.call)?.resolve(asked.value);
+      return pendingCalls.get(request.call)?.resolve(request.value);
     case 'threw': {
-      const Failure = asked.isPermanent ? PermanentError : TransientError;
-      return waiting.get(asked.call)?.reject(new Failure(asked.code, asked.text));
+      const Failure = request.isPermanent ? PermanentError : TransientError;
+      return pendingCalls.get(request.call)?.reject(new Failure(request.code, request.text));
     }
   }
 });

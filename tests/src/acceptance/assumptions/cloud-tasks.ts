@@ -7,7 +7,7 @@ import type { protos } from '@google-cloud/tasks';
 import { status } from '@grpc/grpc-js';
 import { encodeDelayed } from '#shared/tasks/task-body.ts';
 import { MAX_TASK_BYTES } from '#shared/tasks/task-options.ts';
-import { LONGEST_HOP_MS } from '#shared/tasks/timing.ts';
+import { MAX_HOP_MS } from '#shared/tasks/timing.ts';
 import { refused } from '../../emulator/conformance/cloud-tasks/section.ts';
 import { atOnce } from '../../emulator/conformance/firestore/expect.ts';
 import type { Clients } from '../clients.ts';
@@ -74,7 +74,7 @@ async function rejectRepeatedName(clients: Clients): Promise<void> {
 async function checkLimits(clients: Clients): Promise<void> {
   const create = async (bytes: number, delayMs: number): Promise<string> =>
     createTask(clients, { ...toRepublisher('/health', Buffer.alloc(bytes)), scheduleTime: fromNow(delayMs) });
-  await create(MAX_TASK_BYTES, LONGEST_HOP_MS);
+  await create(MAX_TASK_BYTES, MAX_HOP_MS);
   await refused(create(1_100_000, DAY_MS), 'INVALID_ARGUMENT');
   await refused(create(1, 31 * DAY_MS), 'INVALID_ARGUMENT');
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import { createGrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
 import { seedFrom } from '../../../../emulator/src/seed/seed.ts';
-import { SERVICES, TITLE } from '../../../../emulator/src/stack/services.ts';
+import { SERVICES, SERVICE_TITLES } from '../../../../emulator/src/stack/services.ts';
 import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { FIELDS_PAGE, regenerateFields, verdictsIn } from './fields.ts';
 
@@ -61,10 +61,12 @@ test('the servers reject every field that fields.md lists as refused', async (t)
     stackdriverLoggingConfig: { samplingRatio: 1 },
   };
   for (const service of SERVICES) {
-    const client = caller(stack.addresses[service], definitionOf(service));
+    const client = createGrpcClient(stack.addresses[service], definitionOf(service));
     t.after(client.close);
-    for (const key of withVerdict(page, 'refused').filter((each) => each.startsWith(TITLE[service]))) {
-      const [message = '', field = ''] = key.slice(TITLE[service].length + 1).split('.');
+    for (const key of withVerdict(page, 'refused').filter((each) =>
+      each.startsWith(SERVICE_TITLES[service]),
+    )) {
+      const [message = '', field = ''] = key.slice(SERVICE_TITLES[service].length + 1).split('.');
       const answer =
         message === 'methods'
           ? client.stream(field).end({}).toArray()

@@ -6,7 +6,7 @@
 import protobuf from 'protobufjs';
 import { kindOf } from '../../../../emulator/src/edge/proto-json.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
-import { type Service, SERVICES, TITLE } from '../../../../emulator/src/stack/services.ts';
+import { type Service, SERVICES, SERVICE_TITLES } from '../../../../emulator/src/stack/services.ts';
 
 export const FIELDS_PAGE = new URL('../../../../emulator/fields.md', import.meta.url);
 
@@ -52,7 +52,7 @@ function tableOf(service: Service, verdicts: Verdicts): string {
   ): readonly Member[] {
     const groups = Map.groupBy(
       members,
-      ({ name }) => verdicts.get(`${TITLE[service]} ${message}.${name}`) ?? 'undecided',
+      ({ name }) => verdicts.get(`${SERVICE_TITLES[service]} ${message}.${name}`) ?? 'undecided',
     );
     const cells = VERDICTS.map((verdict) => (groups.get(verdict) ?? []).map(({ name }) => name).join(', '));
     rows.set(message, row([`\`${message}\``, ...cells]));
@@ -71,5 +71,12 @@ function tableOf(service: Service, verdicts: Verdicts): string {
   const methods = Object.entries(definitionOf(service)).map(([name, rpc]) => ({ name, ...rpc }));
   for (const { request, response } of add('methods', methods)) [request, response].forEach(visit);
   const head = ['message', ...VERDICTS];
-  return [`## ${TITLE[service]}`, '', row(head), row(head.map(() => '---')), ...rows.values(), ''].join('\n');
+  return [
+    `## ${SERVICE_TITLES[service]}`,
+    '',
+    row(head),
+    row(head.map(() => '---')),
+    ...rows.values(),
+    '',
+  ].join('\n');
 }

@@ -8,7 +8,7 @@
  */
 import { parseArgs } from 'node:util';
 import fc from 'fast-check';
-import { type Caller, caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import { type GrpcClient, createGrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import { definitionOf } from '../../../../emulator/src/edge/protos.ts';
 import { startFirestore } from '../../../../emulator/src/firestore/index.ts';
 import { manualClock } from '../../../../emulator/src/manual-clock.ts';
@@ -68,7 +68,7 @@ if (only !== undefined && !Object.hasOwn(START, only)) {
 async function fuzz<Step>(
   service: keyof typeof START,
   arbitrary: fc.Arbitrary<readonly Step[]>,
-  session: (client: Caller, project: string, now: () => number) => Session<Step>,
+  session: (client: GrpcClient, project: string, now: () => number) => Session<Step>,
   rules: Rules<Step>,
 ): Promise<void> {
   if (only !== undefined && only !== service) return;
@@ -81,10 +81,10 @@ async function fuzz<Step>(
   let [projects, alike, undecided] = [0, 0, 0];
 
   /** Each worker has its own server and clock, so that programs do not advance each other's clocks. */
-  async function work(queue: Iterable<readonly Step[]>, google: Caller): Promise<void> {
+  async function work(queue: Iterable<readonly Step[]>, google: GrpcClient): Promise<void> {
     const clock = manualClock();
     const server = await START[service].ours({ clock });
-    const client = caller(server.address, definitionOf(service), CALL_LIMIT_MS);
+    const client = createGrpcClient(server.address, definitionOf(service), CALL_LIMIT_MS);
     const open: Open<Step> = () => {
       const project = `program-${++projects}`;
       server.load({});
@@ -108,7 +108,7 @@ async function fuzz<Step>(
   for (let done = 0; done < programs.length; done += programsPerStart) {
     const queue = programs.slice(done, done + programsPerStart).values();
     const emulator = await START[service].google();
-    const google = caller(emulator.address, definitionOf(service), CALL_LIMIT_MS);
+    const google = createGrpcClient(emulator.address, definitionOf(service), CALL_LIMIT_MS);
     await Promise.all(Array.from({ length: AT_ONCE }, () => work(queue, google)));
     google.close();
     await emulator.close();

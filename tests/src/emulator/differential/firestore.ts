@@ -2,7 +2,7 @@
  * Runs the steps of a Firestore program. Transactions do not overlap, because Google's emulator resolves contention
  * with real-time timeouts. The conformance cases cover contention.
  */
-import type { Caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import type { GrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import { fromJson, toJson } from '../../../../emulator/src/edge/proto-json.ts';
 import { firestoreDefinition, type Rpc } from '../../../../emulator/src/edge/protos.ts';
 import type { Session } from './compare.ts';
@@ -23,7 +23,7 @@ type Answer = Readonly<{
 
 const EVERYTHING = { from: [{ allDescendants: true }] };
 
-export function firestoreSession(client: Caller, project: string): Session<FirestoreStep> {
+export function firestoreSession(client: GrpcClient, project: string): Session<FirestoreStep> {
   const database = `projects/${project}/databases/(default)`;
   const root = `${database}/documents`;
   const rpcOf = (method: string) => firestoreDefinition()[method] as Rpc;

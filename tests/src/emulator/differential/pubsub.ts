@@ -7,7 +7,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import fc from 'fast-check';
-import type { Caller } from '../../../../emulator/src/edge/grpc-call.ts';
+import type { GrpcClient } from '../../../../emulator/src/edge/grpc-call.ts';
 import type { ReceivedMessage, Subscription } from '../../../../emulator/src/pubsub/wire.ts';
 import type { Session } from './compare.ts';
 
@@ -70,7 +70,7 @@ const DEADLINE_SECONDS = 600;
 const STREAM_MS = 80;
 
 export function pubsubSession(
-  { call, stream }: Caller,
+  { call, stream }: GrpcClient,
   project: string,
   now: () => number,
 ): Session<PubsubStep> {

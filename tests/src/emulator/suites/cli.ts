@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { parse } from 'yaml';
 import { findOfficial } from '../../../../emulator/src/official/index.ts';
 import { environmentOf } from '../../../../emulator/src/stack/environment.ts';
-import { pathOf } from '../../../../emulator/src/stack/input-files.ts';
+import { resolveUserPath } from '../../../../emulator/src/stack/input-files.ts';
 import { startStack } from '../../../../emulator/src/stack/stack.ts';
 import { CACHE, type Command, FOLDER, type Suite, SUITES } from './fetch.ts';
 import { type Outcome, outcomesIn } from './outcomes.ts';
@@ -38,7 +38,7 @@ const reasons = parse(readFileSync(join(FOLDER, 'reasons.yaml'), 'utf8')) as Rea
 function chosenSuites(): readonly (readonly [string, Suite])[] {
   const [needs] = positionals;
   if (values.in !== undefined && needs !== undefined) {
-    const command = { cwd: pathOf(values.in), words: positionals };
+    const command = { cwd: resolveUserPath(values.in), words: positionals };
     return [['command', { needs, services: ['pubsub', 'firestore'], fetch: () => command }]];
   }
   if (values.in === undefined && positionals.every((name) => Object.hasOwn(SUITES, name))) {

@@ -4,23 +4,23 @@
  * condition they evaluate is `resource.name == "…"`, which deployments use to limit a grant to one database.
  */
 import type { Cloud } from '../../core/cloud.ts';
-import { idOf, notReadable } from '../../core/deployment.ts';
+import { idOf, notReadableError } from '../../core/deployment.ts';
 import {
   type Checks,
   command,
   fail,
-  type Judgement,
+  type CheckResult,
   locationOf,
   ok,
   skipped,
-  undescribed,
+  skipUndescribed,
   warn,
 } from './check.ts';
 import { wakeQueueOf } from './processes.ts';
 import { collectionsOf, databaseOf } from './stores.ts';
 
 /** The predefined roles that allow each operation, narrowest first. Owner and editor allow all of them. */
-const ROLES = {
+const ROLES_BY_OPERATION = {
   call: ['run.invoker', 'run.servicesInvoker', 'run.developer', 'run.admin'],
   'publish to': ['pubsub.publisher', 'pubsub.editor', 'pubsub.admin'],
   'acknowledge messages in': ['pubsub.subscriber', 'pubsub.editor', 'pubsub.admin'],
@@ -29,42 +29,47 @@ const ROLES = {
   'act as': ['iam.serviceAccountUser'],
 } as const;
 
-const PUBLIC = ['allUsers', 'allAuthenticatedUsers'];
+const PUBLIC_PRINCIPALS = ['allUsers', 'allAuthenticatedUsers'];
 
-export const ACCESS: Checks = {
+export const ACCESS_CHECKS: Checks = {
   async *'iam.invoke'({ pushAccount, sweep, service, environment }, { cloud, description }) {
-    if (service === undefined) return yield undescribed('the service');
-    yield* may(cloud, pushAccount, 'call', [service]);
-    if (sweep !== undefined) yield* may(cloud, sweep.account, 'call', [service]);
+    if (service === undefined) return yield skipUndescribed('the service');
+    yield* checkPermission(cloud, pushAccount, 'call', [service]);
+    if (sweep !== undefined) yield* checkPermission(cloud, sweep.account, 'call', [service]);
     const caller = environment['REPUBLISHER_SERVICE_ACCOUNT'];
     const republisher = description.republisher?.service;
-    if (caller && republisher?.startsWith('projects/')) yield* may(cloud, caller, 'call', [republisher]);
+    if (caller && republisher?.startsWith('projects/'))
+      yield* checkPermission(cloud, caller, 'call', [republisher]);
   },
 
   async *'iam.publish'({ account, targetTopic, deadLetterTopic, delays }, { cloud, description }) {
-    yield* may(cloud, account, 'publish to', [targetTopic, deadLetterTopic]);
-    yield* may(cloud, description.republisher?.account, 'publish to', [delays?.topic]);
+    yield* checkPermission(cloud, account, 'publish to', [targetTopic, deadLetterTopic]);
+    yield* checkPermission(cloud, description.republisher?.account, 'publish to', [delays?.topic]);
   },
 
-  async *'iam.store'(described, deployment) {
+  async *'iam.store'(consumerConfig, deployment) {
     const { cloud, description } = deployment;
-    const [collections, database] = [collectionsOf(described), databaseOf(described, deployment)];
-    if (collections.length > 0) yield* may(cloud, described.account, 'use Firestore in', [database]);
+    const [collections, database] = [collectionsOf(consumerConfig), databaseOf(consumerConfig, deployment)];
+    if (collections.length > 0)
+      yield* checkPermission(cloud, consumerConfig.account, 'use Firestore in', [database]);
     if (collections.includes('schedules'))
-      yield* may(cloud, description.republisher?.account, 'use Firestore in', [database]);
+      yield* checkPermission(cloud, description.republisher?.account, 'use Firestore in', [database]);
   },
 
   async *'iam.enqueue'({ account, delays, environment }, { cloud, description }) {
     const queues = delays?.queues ?? [];
     const callers = [environment['REPUBLISHER_SERVICE_ACCOUNT'], environment['WAKE_SERVICE_ACCOUNT']];
-    const [caller, waker] = callers.map(
+    const [caller, wakeAccount] = callers.map(
       (email) => email && `projects/${description.project}/serviceAccounts/${email}`,
     );
-    yield* may(cloud, account, 'create tasks in', [...queues, wakeQueueOf(environment, description.project)]);
+    yield* checkPermission(cloud, account, 'create tasks in', [
+      ...queues,
+      wakeQueueOf(environment, description.project),
+    ]);
     // A long delay needs a chain of tasks, and the republisher creates each following task.
-    yield* may(cloud, description.republisher?.account, 'create tasks in', queues);
-    yield* may(cloud, account, 'act as', [caller, waker]);
-    yield* may(cloud, description.republisher?.account, 'act as', [caller]);
+    yield* checkPermission(cloud, description.republisher?.account, 'create tasks in', queues);
+    yield* checkPermission(cloud, account, 'act as', [caller, wakeAccount]);
+    yield* checkPermission(cloud, description.republisher?.account, 'act as', [caller]);
   },
 
   async *'iam.dead-lettering'(
@@ -73,13 +78,13 @@ export const ACCESS: Checks = {
   ) {
     const isDescribed = subscription?.maxDeliveryAttempts !== undefined;
     if (!isDescribed && (await cloud.read('subscription', source))?.deadLetterPolicy === undefined) return;
-    const agent = projectNumber && `service-${projectNumber}@gcp-sa-pubsub.iam.gserviceaccount.com`;
-    yield* may(cloud, agent, 'publish to', [deadLetterTopic]);
-    yield* may(cloud, agent, 'acknowledge messages in', [source]);
+    const serviceAgent = projectNumber && `service-${projectNumber}@gcp-sa-pubsub.iam.gserviceaccount.com`;
+    yield* checkPermission(cloud, serviceAgent, 'publish to', [deadLetterTopic]);
+    yield* checkPermission(cloud, serviceAgent, 'acknowledge messages in', [source]);
   },
 
   async *'iam.callers'({ service, pushAccount, sweep }, { cloud, description }) {
-    if (service === undefined) return yield undescribed('the service');
+    if (service === undefined) return yield skipUndescribed('the service');
     if ((await cloud.read('service', service))?.invokerIamDisabled)
       return yield fail(
         `${idOf(service)} does not authenticate requests, so anyone who can reach it can send it a message.`,
@@ -91,23 +96,24 @@ export const ACCESS: Checks = {
     const inherited = (await bindingsOf(cloud, `projects/${description.project}`)).filter(({ role }) =>
       /^roles\/run\.\w*invoker$/i.test(role),
     );
-    const known = [pushAccount, sweep?.account].map((email) => `serviceAccount:${email}`);
-    const others = holders([...(await bindingsOf(cloud, service)), ...inherited], 'call').filter(
-      (member) => !known.includes(member),
-    );
-    const judge = others.some((member) => PUBLIC.includes(member)) ? fail : warn;
-    yield others.length === 0
+    const expectedCallers = [pushAccount, sweep?.account].map((email) => `serviceAccount:${email}`);
+    const otherCallers = membersAllowedTo(
+      [...(await bindingsOf(cloud, service)), ...inherited],
+      'call',
+    ).filter((member) => !expectedCallers.includes(member));
+    const report = otherCallers.some((member) => PUBLIC_PRINCIPALS.includes(member)) ? fail : warn;
+    yield otherCallers.length === 0
       ? ok(`No other account is an invoker of ${idOf(service)}.`)
-      : judge(
-          `${others.join(', ')} may call ${idOf(service)} and send it any message.`,
+      : report(
+          `${otherCallers.join(', ')} may call ${idOf(service)} and send it any message.`,
           'Remove the grant unless it is intentional.',
         );
   },
 
   async *'iam.publishers'({ sourceTopic }, { cloud }) {
-    const publishers = holders(await bindingsOf(cloud, sourceTopic), 'publish to');
+    const publishers = membersAllowedTo(await bindingsOf(cloud, sourceTopic), 'publish to');
     const text = `The policy of ${idOf(sourceTopic)} lets ${publishers.join(', ') || 'no account'} publish.`;
-    yield publishers.some((member) => PUBLIC.includes(member))
+    yield publishers.some((member) => PUBLIC_PRINCIPALS.includes(member))
       ? fail(text, 'Remove the public grant.')
       : ok(text);
   },
@@ -121,56 +127,61 @@ type Binding = Readonly<{ role: string; members: readonly string[]; isConditiona
  */
 async function bindingsOf(cloud: Cloud, owner: string, resource = owner): Promise<readonly Binding[]> {
   const policy = await cloud.read('policy', owner);
-  if (policy === undefined) throw notReadable(`${owner} does not exist.`);
+  if (policy === undefined) throw notReadableError(`${owner} does not exist.`);
   return (policy.bindings ?? []).flatMap(({ role, members = [], condition }) => {
-    const [, database] = ONE_DATABASE.exec(condition?.expression ?? '') ?? [];
+    const [, database] = DATABASE_CONDITION_PATTERN.exec(condition?.expression ?? '') ?? [];
     if (database !== undefined) return database === resource ? { role, members, isConditional: false } : [];
     const isConditional = condition !== undefined || role.includes('_withcond_');
     return { role: role.replace(/_withcond_.*/, ''), members, isConditional };
   });
 }
 
-const ONE_DATABASE = /^resource\.name *== *"(projects\/[^/"]+\/databases\/[^/"]+)"$/;
+const DATABASE_CONDITION_PATTERN = /^resource\.name *== *"(projects\/[^/"]+\/databases\/[^/"]+)"$/;
 
 /** A deleted account stays in a policy for a time, and its grants allow nothing. */
-function holders(bindings: readonly Binding[], action: keyof typeof ROLES): readonly string[] {
-  const roles = [...ROLES[action], 'editor', 'owner'].map((role) => `roles/${role}`);
+function membersAllowedTo(
+  bindings: readonly Binding[],
+  action: keyof typeof ROLES_BY_OPERATION,
+): readonly string[] {
+  const roles = [...ROLES_BY_OPERATION[action], 'editor', 'owner'].map((role) => `roles/${role}`);
   return bindings
     .flatMap(({ role, members }) => (roles.includes(role) ? members : []))
     .filter((member) => !member.startsWith('deleted:'));
 }
 
 /** Undefined resources are skipped. */
-async function* may(
+async function* checkPermission(
   cloud: Cloud,
   account: string | undefined,
-  action: keyof typeof ROLES,
+  action: keyof typeof ROLES_BY_OPERATION,
   resources: readonly (string | undefined)[],
-): AsyncIterable<Judgement> {
+): AsyncIterable<CheckResult> {
   const member = `serviceAccount:${account}`;
-  const isCertain = (bindings: readonly Binding[]): boolean =>
-    holders(
+  const isGrantedUnconditionally = (bindings: readonly Binding[]): boolean =>
+    membersAllowedTo(
       bindings.filter(({ isConditional }) => !isConditional),
       action,
     ).includes(member);
   for (const resource of resources) {
     if (!resource) continue;
-    if (account === undefined) return yield undescribed('the service account or the projectNumber');
+    if (account === undefined) return yield skipUndescribed('the service account or the projectNumber');
     const project = resource.split('/', 2).join('/');
     // A database has no policy of its own.
     const owner = resource.startsWith(`${project}/databases/`) ? project : resource;
-    const own = await bindingsOf(cloud, owner, resource);
-    const all = isCertain(own) ? own : [...own, ...(await bindingsOf(cloud, project, resource))];
-    const what = `${action} ${idOf(resource)}`;
-    const remedy = `Grant it roles/${ROLES[action][0]} on ${owner}.`;
+    const resourceBindings = await bindingsOf(cloud, owner, resource);
+    const allBindings = isGrantedUnconditionally(resourceBindings)
+      ? resourceBindings
+      : [...resourceBindings, ...(await bindingsOf(cloud, project, resource))];
+    const permissionText = `${action} ${idOf(resource)}`;
+    const remedy = `Grant it roles/${ROLES_BY_OPERATION[action][0]} on ${owner}.`;
     const isUnclear =
-      all.some(({ role, members }) => !role.startsWith('roles/') && members.includes(member)) ||
-      holders(all, action).some((holder) => holder.startsWith('group:'));
-    if (isCertain(all)) yield ok(`${account} may ${what}.`);
-    else if (holders(all, action).includes(member))
-      yield skipped(`${account} may ${what} under a condition, which Desk cannot evaluate.`);
+      allBindings.some(({ role, members }) => !role.startsWith('roles/') && members.includes(member)) ||
+      membersAllowedTo(allBindings, action).some((holder) => holder.startsWith('group:'));
+    if (isGrantedUnconditionally(allBindings)) yield ok(`${account} may ${permissionText}.`);
+    else if (membersAllowedTo(allBindings, action).includes(member))
+      yield skipped(`${account} may ${permissionText} under a condition, which Desk cannot evaluate.`);
     else if (isUnclear)
-      yield warn(`${account} may ${what} only if a group or a custom role allows it.`, remedy);
-    else yield fail(`Desk found no role that lets ${account} ${what}.`, remedy);
+      yield warn(`${account} may ${permissionText} only if a group or a custom role allows it.`, remedy);
+    else yield fail(`Desk found no role that lets ${account} ${permissionText}.`, remedy);
   }
 }

@@ -4,7 +4,7 @@ import type { Deployment } from '../../core/deployment.ts';
 import type { Link } from '../../core/view.ts';
 
 /** `text` is a complete sentence that names its resource. `remedy` says how to fix the problem. */
-export type Judgement = Readonly<{
+export type CheckResult = Readonly<{
   status: 'ok' | 'warn' | 'fail' | 'skipped';
   text: string;
   remedy?: string;
@@ -22,36 +22,36 @@ export type Judgement = Readonly<{
  * Yields one judgement per resource, and none if the check does not apply. A check may throw: the doctor reports the
  * error and continues with the other checks.
  */
-type Check = (described: DescribedFunction, deployment: Deployment) => AsyncIterable<Judgement>;
+type Check = (consumerConfig: DescribedFunction, deployment: Deployment) => AsyncIterable<CheckResult>;
 
 /** Checks by ID. The IDs are stable. */
 export type Checks = Readonly<Record<string, Check>>;
 
-type Remedy = Pick<Judgement, 'remedy' | 'isCommand' | 'incident'>;
+type Remedy = Pick<CheckResult, 'remedy' | 'isCommand' | 'incident'>;
 
 export const command = (remedy: string): Remedy => ({ remedy, isCommand: true });
-export const withSteps = (remedy: string, incident: string): Remedy => ({ remedy, incident });
+export const withRunbook = (remedy: string, incident: string): Remedy => ({ remedy, incident });
 
-export const ok = (text: string): Judgement => ({ status: 'ok', text });
-export const warn = (text: string, remedy: string | Remedy): Judgement => ({
+export const ok = (text: string): CheckResult => ({ status: 'ok', text });
+export const warn = (text: string, remedy: string | Remedy): CheckResult => ({
   ...fail(text, remedy),
   status: 'warn',
 });
-export const fail = (text: string, remedy: string | Remedy, next?: Link): Judgement => ({
+export const fail = (text: string, remedy: string | Remedy, next?: Link): CheckResult => ({
   status: 'fail',
   text,
   ...(typeof remedy === 'string' ? { remedy } : remedy),
   ...(next && { next }),
 });
-export const skipped = (text: string): Judgement => ({ status: 'skipped', text });
+export const skipped = (text: string): CheckResult => ({ status: 'skipped', text });
 
-export const awaiting = (awaits: string, judgement: Judgement): Judgement => ({ ...judgement, awaits });
-export const INDEX_BUILDS = 'indexes to build';
+export const markAsPending = (awaits: string, result: CheckResult): CheckResult => ({ ...result, awaits });
+export const AWAITING_INDEXES = 'indexes to build';
 
 export const DEPLOY_AGAIN = 'Apply the deployment again.';
 
 /** Of `projects/P/locations/L/…`. */
 export const locationOf = (name: string): string => name.split('/')[3] ?? '';
 
-export const undescribed = (field: string): Judgement =>
+export const skipUndescribed = (field: string): CheckResult =>
   skipped(`The description does not include ${field}.`);

@@ -2,47 +2,47 @@
 import { toMilliseconds } from '../../../core/duration.ts';
 import type { Resources } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
-import { presentValue } from '../../core/traffic.ts';
+import { readCurrentValue } from '../../core/traffic.ts';
 import {
   type Checks,
   command,
   DEPLOY_AGAIN,
   fail,
-  type Judgement,
+  type CheckResult,
   ok,
   skipped,
-  undescribed,
+  skipUndescribed,
   warn,
-  withSteps,
+  withRunbook,
 } from './check.ts';
 
-export const MESSAGING: Checks = {
+export const MESSAGING_CHECKS: Checks = {
   async *'subscription.exists'({ source, sourceTopic, deadLetterSubscription, deadLetterTopic }, { cloud }) {
     for (const [name, topic] of [
       [source, sourceTopic],
       [deadLetterSubscription, deadLetterTopic],
     ] as const) {
       if (name === undefined) continue;
-      const found = await cloud.read('subscription', name);
-      const it = `The subscription ${idOf(name)}`;
-      const remedy = withSteps(
+      const resource = await cloud.read('subscription', name);
+      const subject = `The subscription ${idOf(name)}`;
+      const remedy = withRunbook(
         'Create it again under the same name.',
         'docs/incidents/subscription-recreated.md',
       );
-      if (found === undefined)
-        yield fail(`${it} does not exist, so it receives no messages from ${idOf(topic)}.`, remedy);
-      else if (found.detached === true || found.topic !== topic)
-        yield fail(`${it} is no longer attached to ${idOf(topic)}.`, remedy);
-      else yield ok(`${it} is attached to ${idOf(topic)}.`);
+      if (resource === undefined)
+        yield fail(`${subject} does not exist, so it receives no messages from ${idOf(topic)}.`, remedy);
+      else if (resource.detached === true || resource.topic !== topic)
+        yield fail(`${subject} is no longer attached to ${idOf(topic)}.`, remedy);
+      else yield ok(`${subject} is attached to ${idOf(topic)}.`);
     }
   },
 
   async *'subscription.expiry'({ source, deadLetterSubscription }, { cloud }) {
-    for (const name of [source, deadLetterSubscription].filter((each) => each !== undefined)) {
-      const found = await cloud.read('subscription', name);
-      if (found === undefined) continue;
+    for (const name of [source, deadLetterSubscription].filter((candidate) => candidate !== undefined)) {
+      const resource = await cloud.read('subscription', name);
+      if (resource === undefined) continue;
       // No policy at all means 31 days; a policy without a ttl means never.
-      yield found.expirationPolicy !== undefined && found.expirationPolicy.ttl === undefined
+      yield resource.expirationPolicy !== undefined && resource.expirationPolicy.ttl === undefined
         ? ok(`The subscription ${idOf(name)} never expires.`)
         : warn(
             `Pub/Sub will delete the subscription ${idOf(name)} if it stays idle.`,
@@ -52,25 +52,33 @@ export const MESSAGING: Checks = {
   },
 
   async *'subscription.push'({ source, url, pushAccount }, { cloud }) {
-    const found = await cloud.read('subscription', source);
-    if (url === undefined) return yield undescribed('the url');
-    if (found === undefined) return;
-    yield judgePush(source, found, url, pushAccount);
+    const resource = await cloud.read('subscription', source);
+    if (url === undefined) return yield skipUndescribed('the url');
+    if (resource === undefined) return;
+    yield checkPushConfig(source, resource, url, pushAccount);
   },
 
   async *'subscription.settings'({ source, deadLetterTopic, subscription = {} }, { cloud }) {
-    const found = await cloud.read('subscription', source);
-    if (found === undefined) return;
+    const resource = await cloud.read('subscription', source);
+    if (resource === undefined) return;
     const seconds = (duration?: string) => duration && `${toMilliseconds(duration) / 1_000}s`;
-    const plain = (duration?: string) => duration && `${Number.parseFloat(duration)}s`;
-    const { retryPolicy, deadLetterPolicy } = found;
+    const normalizeSeconds = (duration?: string) => duration && `${Number.parseFloat(duration)}s`;
+    const { retryPolicy, deadLetterPolicy } = resource;
     const { maxDeliveryAttempts } = subscription;
     const differences = [
-      ['filter', found.filter || 'none', subscription.filter || 'none'],
-      ['ack deadline', `${found.ackDeadlineSeconds}s`, seconds(subscription.ackDeadline)],
-      ['retention', plain(found.messageRetentionDuration), seconds(subscription.retention)],
-      ['minimum backoff', plain(retryPolicy?.minimumBackoff), seconds(subscription.minimumBackoff)],
-      ['maximum backoff', plain(retryPolicy?.maximumBackoff), seconds(subscription.maximumBackoff)],
+      ['filter', resource.filter || 'none', subscription.filter || 'none'],
+      ['ack deadline', `${resource.ackDeadlineSeconds}s`, seconds(subscription.ackDeadline)],
+      ['retention', normalizeSeconds(resource.messageRetentionDuration), seconds(subscription.retention)],
+      [
+        'minimum backoff',
+        normalizeSeconds(retryPolicy?.minimumBackoff),
+        seconds(subscription.minimumBackoff),
+      ],
+      [
+        'maximum backoff',
+        normalizeSeconds(retryPolicy?.maximumBackoff),
+        seconds(subscription.maximumBackoff),
+      ],
       ['delivery attempts', deadLetterPolicy?.maxDeliveryAttempts, maxDeliveryAttempts],
       ['dead-letter topic', deadLetterPolicy?.deadLetterTopic, maxDeliveryAttempts && deadLetterTopic],
     ]
@@ -82,23 +90,28 @@ export const MESSAGING: Checks = {
   },
 
   async *'topic.subscribed'({ targetTopic, deadLetterTopic, returnTopic }, { cloud }) {
-    for (const topic of [targetTopic, deadLetterTopic, returnTopic].filter((each) => each !== undefined)) {
-      const found = await cloud.read('subscriptions', topic);
-      const it = `The topic ${idOf(topic)}`;
-      const unheard = `${it} has no subscription, so nobody receives its messages.`;
-      if (found === undefined) yield fail(`${it} does not exist.`, DEPLOY_AGAIN);
-      else if (found.subscriptions?.length) yield ok(`${it} has a subscription.`);
-      else yield topic === targetTopic ? warn(unheard, 'Subscribe to it.') : fail(unheard, DEPLOY_AGAIN);
+    for (const topic of [targetTopic, deadLetterTopic, returnTopic].filter(
+      (candidate) => candidate !== undefined,
+    )) {
+      const resource = await cloud.read('subscriptions', topic);
+      const subject = `The topic ${idOf(topic)}`;
+      const noSubscriptionText = `${subject} has no subscription, so nobody receives its messages.`;
+      if (resource === undefined) yield fail(`${subject} does not exist.`, DEPLOY_AGAIN);
+      else if (resource.subscriptions?.length) yield ok(`${subject} has a subscription.`);
+      else
+        yield topic === targetTopic
+          ? warn(noSubscriptionText, 'Subscribe to it.')
+          : fail(noSubscriptionText, DEPLOY_AGAIN);
     }
   },
 
   async *'topic.return'({ returnTopic, url, consumer, pushAccount }, { cloud }) {
     if (returnTopic === undefined || url === undefined)
-      return yield undescribed('the returnTopic or the url');
+      return yield skipUndescribed('the returnTopic or the url');
     for (const name of (await cloud.read('subscriptions', returnTopic))?.subscriptions ?? []) {
-      const found = await cloud.read('subscription', name);
-      yield found !== undefined && isSameUrl(found.pushConfig?.pushEndpoint ?? '', url)
-        ? judgePush(name, found, url, pushAccount)
+      const resource = await cloud.read('subscription', name);
+      yield resource !== undefined && isSameUrl(resource.pushConfig?.pushEndpoint ?? '', url)
+        ? checkPushConfig(name, resource, url, pushAccount)
         : fail(
             `The subscription ${idOf(name)} receives the retried messages of ${consumer}, but does not push to it.`,
             'If the subscription belongs to this function, apply the deployment again. Otherwise delete it.',
@@ -112,10 +125,10 @@ export const MESSAGING: Checks = {
     // With Desk, the dead-letters function reads this subscription, and the described subscription only keeps a copy.
     const source =
       subscriptions.find((name) => idOf(name) === `${idOf(deadLetterTopic)}-store`) ?? deadLetterSubscription;
-    if (source === undefined) return yield undescribed('the deadLetterSubscription');
-    const seconds = await presentValue(deployment, { ...described, source }, 'oldest');
+    if (source === undefined) return yield skipUndescribed('the deadLetterSubscription');
+    const seconds = await readCurrentValue(deployment, { ...described, source }, 'oldest');
     if (seconds === undefined) return yield skipped(`There is no recent sample of ${idOf(source)}.`);
-    yield seconds > LONGEST_BACKOFF_SECONDS
+    yield seconds > MAX_BACKOFF_SECONDS
       ? warn(
           `Dead letters are waiting in ${idOf(source)}. Pub/Sub will delete them when its retention ends.`,
           'Pull them, or check the log of the dead-letters function to see why it is not storing them.',
@@ -126,7 +139,9 @@ export const MESSAGING: Checks = {
   async *'topic.ordering'({ streams, targetTopic }, { cloud, description }) {
     if (streams === undefined || targetTopic === undefined) return;
     for (const name of (await cloud.read('subscriptions', targetTopic))?.subscriptions ?? []) {
-      const restoresOrder = description.functions.some((each) => each.source === name && each.streams);
+      const restoresOrder = description.functions.some(
+        (candidate) => candidate.source === name && candidate.streams,
+      );
       yield restoresOrder || (await cloud.read('subscription', name))?.enableMessageOrdering === true
         ? ok(`The subscription ${idOf(name)} keeps the order of ${idOf(targetTopic)}.`)
         : warn(
@@ -138,30 +153,29 @@ export const MESSAGING: Checks = {
 };
 
 /** https://cloud.google.com/pubsub/docs/handling-failures */
-const LONGEST_BACKOFF_SECONDS = 600;
+const MAX_BACKOFF_SECONDS = 600;
 
-function judgePush(
+function checkPushConfig(
   name: string,
   { pushConfig = {} }: Resources['subscription'],
   url: string,
   pushAccount: string | undefined,
-): Judgement {
+): CheckResult {
   const { pushEndpoint = '', oidcToken, noWrapper } = pushConfig;
-  const it = `The subscription ${idOf(name)}`;
+  const subject = `The subscription ${idOf(name)}`;
   // The query of an endpoint may hold a token.
   if (!isSameUrl(pushEndpoint, url))
     return fail(
-      `${it} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
+      `${subject} pushes to ${pushEndpoint.split('?')[0] || 'no endpoint'}, not to ${url}.`,
       DEPLOY_AGAIN,
     );
   if (pushAccount !== undefined && oidcToken?.serviceAccountEmail !== pushAccount)
-    return fail(`${it} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
+    return fail(`${subject} does not push as ${pushAccount}.`, DEPLOY_AGAIN);
   if (!isSameUrl(oidcToken?.audience ?? pushEndpoint, url))
-    return fail(`${it} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
+    return fail(`${subject} sends tokens for the audience ${oidcToken?.audience}, not ${url}.`, DEPLOY_AGAIN);
   if (noWrapper && noWrapper.writeMetadata !== true)
-    return fail(`${it} pushes unwrapped data without the message ID and attributes.`, DEPLOY_AGAIN);
-  return ok(`${it} pushes to ${url}.`);
+    return fail(`${subject} pushes unwrapped data without the message ID and attributes.`, DEPLOY_AGAIN);
+  return ok(`${subject} pushes to ${url}.`);
 }
 
-const isSameUrl = (one: string, other: string): boolean =>
-  one.replace(/\/$/, '') === other.replace(/\/$/, '');
+const isSameUrl = (a: string, b: string): boolean => a.replace(/\/$/, '') === b.replace(/\/$/, '');

@@ -11,37 +11,39 @@ import {
 } from '../../../environment/index.ts';
 import { type Cloud, millisecondsOf } from '../../core/cloud.ts';
 import { idOf } from '../../core/deployment.ts';
-import { presentValue } from '../../core/traffic.ts';
+import { readCurrentValue } from '../../core/traffic.ts';
 import {
-  awaiting,
+  markAsPending,
   type Checks,
   command,
   DEPLOY_AGAIN,
   fail,
-  type Judgement,
+  type CheckResult,
   locationOf,
   ok,
   skipped,
-  undescribed,
+  skipUndescribed,
   warn,
-  withSteps,
+  withRunbook,
 } from './check.ts';
 
-export const PROCESSES: Checks = {
+export const PROCESS_CHECKS: Checks = {
   async *'function.serving'({ service }, { cloud }) {
-    yield service === undefined ? undescribed('the service') : await serving(cloud, service);
+    yield service === undefined ? skipUndescribed('the service') : await checkServing(cloud, service);
   },
 
   async *'function.variables'({ service, environment }, { cloud }) {
-    if (service === undefined) return yield undescribed('the service');
-    const found = await cloud.read('service', service);
-    if (found === undefined) return;
+    if (service === undefined) return yield skipUndescribed('the service');
+    const resource = await cloud.read('service', service);
+    if (resource === undefined) return;
     // A secret has no `value`.
-    const set = (found.template?.containers?.[0]?.env ?? []).filter(({ value }) => value !== undefined);
-    const live = Object.fromEntries(set.map(({ name, value }) => [name, value]));
+    const plainVariables = (resource.template?.containers?.[0]?.env ?? []).filter(
+      ({ value }) => value !== undefined,
+    );
+    const live = Object.fromEntries(plainVariables.map(({ name, value }) => [name, value]));
     const names = new Set([
       ...Object.keys(environment),
-      ...Object.keys(live).filter((name) => OURS.test(name)),
+      ...Object.keys(live).filter((name) => TOOLKIT_VARIABLE_PATTERN.test(name)),
     ]);
     const changed = [...names].filter((name) => optional(live, name) !== optional(environment, name));
     yield changed.length === 0
@@ -53,33 +55,33 @@ export const PROCESSES: Checks = {
   },
 
   async *'queue.running'({ delays, environment }, { cloud, description }) {
-    const wake = wakeQueueOf(environment, description.project);
-    for (const name of [...(delays?.queues ?? []), ...(wake ? [wake] : [])]) {
-      const found = await cloud.read('queue', name);
-      const it = `The queue ${idOf(name)}`;
+    const wakeQueue = wakeQueueOf(environment, description.project);
+    for (const name of [...(delays?.queues ?? []), ...(wakeQueue ? [wakeQueue] : [])]) {
+      const resource = await cloud.read('queue', name);
+      const subject = `The queue ${idOf(name)}`;
       const effect =
-        name === wake ? 'streams are retried only by the sweep' : 'delayed messages are not delivered';
-      if (found === undefined) yield fail(`${it} does not exist: ${effect}.`, DEPLOY_AGAIN);
-      else if (found.state === 'RUNNING') yield ok(`${it} is running.`);
+        name === wakeQueue ? 'streams are retried only by the sweep' : 'delayed messages are not delivered';
+      if (resource === undefined) yield fail(`${subject} does not exist: ${effect}.`, DEPLOY_AGAIN);
+      else if (resource.state === 'RUNNING') yield ok(`${subject} is running.`);
       else
         yield fail(
-          `${it} is ${found.state?.toLowerCase()}: ${effect}.`,
+          `${subject} is ${resource.state?.toLowerCase()}: ${effect}.`,
           command(`gcloud tasks queues resume ${idOf(name)} --location=${locationOf(name)}`),
         );
     }
   },
 
   async *'queue.retries'({ delays }, { cloud, description }) {
-    const known = Number(description.republisher?.environment['QUEUE_MAX_ATTEMPTS']);
+    const configuredMaxAttempts = Number(description.republisher?.environment['QUEUE_MAX_ATTEMPTS']);
     for (const name of delays?.queues ?? []) {
-      const found = await cloud.read('queue', name);
-      if (found === undefined) continue;
-      const { maxAttempts, maxRetryDuration = '0s' } = found.retryConfig ?? {};
+      const resource = await cloud.read('queue', name);
+      if (resource === undefined) continue;
+      const { maxAttempts, maxRetryDuration = '0s' } = resource.retryConfig ?? {};
       // A republisher that knows the limit dead-letters before the last attempt, but only while it is up.
-      const judge = maxAttempts === known ? warn : fail;
+      const report = maxAttempts === configuredMaxAttempts ? warn : fail;
       yield maxAttempts === -1 && millisecondsOf(maxRetryDuration) === 0
         ? ok(`The queue ${idOf(name)} retries without a limit.`)
-        : judge(
+        : report(
             `The queue ${idOf(name)} limits its retries, so a republisher outage can lose messages.`,
             command(
               `gcloud tasks queues update ${idOf(name)} --location=${locationOf(name)} --max-attempts=-1 --max-retry-duration=0s`,
@@ -93,18 +95,18 @@ export const PROCESSES: Checks = {
     const service = description.republisher?.service;
     if (service === undefined)
       return yield skipped('The description does not name the republisher’s service.');
-    if (!service.startsWith('apps/')) return yield await serving(cloud, service);
-    const found = await cloud.read('application', service.split('/', 2).join('/'));
-    yield found?.servingStatus === 'SERVING'
+    if (!service.startsWith('apps/')) return yield await checkServing(cloud, service);
+    const resource = await cloud.read('application', service.split('/', 2).join('/'));
+    yield resource?.servingStatus === 'SERVING'
       ? ok('The App Engine application is serving.')
       : fail(
-          `The App Engine application ${found ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
-          withSteps(
+          `The App Engine application ${resource ? 'is disabled' : 'does not exist'}: delayed messages are not delivered.`,
+          withRunbook(
             'Enable the application in the App Engine settings.',
             'docs/incidents/app-engine-disabled.md',
           ),
         );
-    if (found?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
+    if (resource?.servingStatus === 'SERVING' && (await cloud.read('application', service)) === undefined)
       yield fail(
         `The App Engine service ${idOf(service)} does not exist: delayed messages are not delivered.`,
         DEPLOY_AGAIN,
@@ -116,23 +118,23 @@ export const PROCESSES: Checks = {
     if (delays === undefined || !service?.startsWith('apps/')) return;
     const { allocations = {} } = (await cloud.read('application', service))?.split ?? {};
     for (const [version] of Object.entries(allocations).filter(([, share]) => share > 0)) {
-      const found = await cloud.read('version', `${service}/versions/${version}`);
-      const it = `Version ${version} of the App Engine service ${idOf(service)}`;
-      if (found === undefined) yield skipped(`${it} was deleted during the check.`);
-      else if (REPUBLISHER_VARIABLES.every((name) => found.envVariables?.[name]))
-        yield ok(`${it} is a republisher.`);
+      const resource = await cloud.read('version', `${service}/versions/${version}`);
+      const subject = `Version ${version} of the App Engine service ${idOf(service)}`;
+      if (resource === undefined) yield skipped(`${subject} was deleted during the check.`);
+      else if (REPUBLISHER_VARIABLES.every((name) => resource.envVariables?.[name]))
+        yield ok(`${subject} is a republisher.`);
       else
         yield fail(
-          `${it} gets traffic but is not a republisher. Each task that it accepts loses a delayed message.`,
+          `${subject} gets traffic but is not a republisher. Each task that it accepts loses a delayed message.`,
           'Pause the delay queues. Send all of the service’s traffic to a republisher version, then resume them. Run your own app in another service.',
         );
     }
   },
 
-  async *'republisher.answers'(described, deployment) {
-    if (described.delays === undefined) return;
-    const queues = described.delays.queues.map(idOf).join(', ');
-    yield ((await presentValue(deployment, described, 'failedTasks')) ?? 0) > 0
+  async *'republisher.answers'(consumerConfig, deployment) {
+    if (consumerConfig.delays === undefined) return;
+    const queues = consumerConfig.delays.queues.map(idOf).join(', ');
+    yield ((await readCurrentValue(deployment, consumerConfig, 'failedTasks')) ?? 0) > 0
       ? warn(
           `Tasks in ${queues} are failing, so delayed messages are late.`,
           'Read the republisher’s log. If it is empty, the version is stopped or the queue lacks permission to call it.',
@@ -145,27 +147,42 @@ export const PROCESSES: Checks = {
     { description: { republisher, project } },
   ) {
     if (delays === undefined) return;
-    if (republisher === undefined) return yield undescribed('the republisher');
-    const theirs = republisher.environment;
-    const topics = listIn(theirs, 'ALLOWED_TOPICS').map((id) =>
+    if (republisher === undefined) return yield skipUndescribed('the republisher');
+    const republisherEnvironment = republisher.environment;
+    const topics = readListVariable(republisherEnvironment, 'ALLOWED_TOPICS').map((id) =>
       fullName(project, 'topics', 'ALLOWED_TOPICS', id),
     );
-    const queues = [...delayQueues(theirs, project), ...drainingQueues(theirs, project)];
-    const { database, collectionPrefix } = firestoreNames(theirs);
+    const queues = [
+      ...delayQueues(republisherEnvironment, project),
+      ...drainingQueues(republisherEnvironment, project),
+    ];
+    const { database, collectionPrefix } = firestoreNames(republisherEnvironment);
     const usesFirestore = delays.ledger !== 'off' || environment['DELAY_PAYLOADS'] !== 'off';
-    const lacks = (variable: string, has: readonly string[], needs: readonly string[]): string[] =>
-      needs.filter((each) => !has.includes(each)).map((each) => `${each} in ${variable}`);
+    const findMissing = (
+      variable: string,
+      actual: readonly string[],
+      requiredValues: readonly string[],
+    ): string[] =>
+      requiredValues.filter((entry) => !actual.includes(entry)).map((entry) => `${entry} in ${variable}`);
     const missing = [
-      ...lacks('ALLOWED_TOPICS', topics, [delays.topic]),
-      ...lacks('DELAY_QUEUES', queues, delays.queues),
-      ...lacks('OIDC_AUDIENCE', listIn(theirs, 'OIDC_AUDIENCE'), listIn(environment, 'REPUBLISHER_URL')),
-      ...lacks(
-        'OIDC_SERVICE_ACCOUNT',
-        listIn(theirs, 'OIDC_SERVICE_ACCOUNT'),
-        listIn(environment, 'REPUBLISHER_SERVICE_ACCOUNT'),
+      ...findMissing('ALLOWED_TOPICS', topics, [delays.topic]),
+      ...findMissing('DELAY_QUEUES', queues, delays.queues),
+      ...findMissing(
+        'OIDC_AUDIENCE',
+        readListVariable(republisherEnvironment, 'OIDC_AUDIENCE'),
+        readListVariable(environment, 'REPUBLISHER_URL'),
       ),
-      ...lacks('FIRESTORE_DATABASE', [database], usesFirestore ? [firestore.database] : []),
-      ...lacks('COLLECTION_PREFIX', [collectionPrefix], usesFirestore ? [firestore.collectionPrefix] : []),
+      ...findMissing(
+        'OIDC_SERVICE_ACCOUNT',
+        readListVariable(republisherEnvironment, 'OIDC_SERVICE_ACCOUNT'),
+        readListVariable(environment, 'REPUBLISHER_SERVICE_ACCOUNT'),
+      ),
+      ...findMissing('FIRESTORE_DATABASE', [database], usesFirestore ? [firestore.database] : []),
+      ...findMissing(
+        'COLLECTION_PREFIX',
+        [collectionPrefix],
+        usesFirestore ? [firestore.collectionPrefix] : [],
+      ),
     ];
     yield missing.length === 0
       ? ok(`The republisher accepts the tasks of ${consumer}.`)
@@ -176,53 +193,55 @@ export const PROCESSES: Checks = {
   },
 
   async *'sweep.running'({ sweep, streams, delays, hasOutbox, consumer }, { cloud, clock }) {
-    const it = `The sweep of ${consumer}`;
+    const subject = `The sweep of ${consumer}`;
     const effect = 'gaps, lost tasks and outbox rows are not handled';
     if (sweep === undefined) {
       const isNeeded =
         streams !== undefined || hasOutbox || (delays !== undefined && delays.ledger !== 'off');
       if (isNeeded)
         yield warn(
-          `${it} is not in the description. Without a sweep, ${effect}.`,
+          `${subject} is not in the description. Without a sweep, ${effect}.`,
           'Deploy a sweep and add it to the description.',
         );
       return;
     }
-    if (sweep.job === undefined) return yield skipped(`${it} has no Cloud Scheduler job in the description.`);
+    if (sweep.job === undefined)
+      return yield skipped(`${subject} has no Cloud Scheduler job in the description.`);
     const job = await cloud.read('job', sweep.job);
-    const toJob = (verb: string) => command(`gcloud scheduler jobs ${verb} ${sweep.job}`);
+    const jobCommand = (verb: string) => command(`gcloud scheduler jobs ${verb} ${sweep.job}`);
     // Sweeps tend to fail together. The text omits the function's name, so that identical findings are merged.
     if (job === undefined) return yield fail(`The sweep does not exist: ${effect}.`, DEPLOY_AGAIN);
     const { state, lastAttemptTime, status: { code = 0 } = {} } = job;
     if (state !== 'ENABLED')
       yield fail(
         `The sweep is ${state?.toLowerCase()}: ${effect}.`,
-        state === 'PAUSED' ? toJob('resume') : DEPLOY_AGAIN,
+        state === 'PAUSED' ? jobCommand('resume') : DEPLOY_AGAIN,
       );
-    else if (lastAttemptTime === undefined) yield awaiting(FIRST_SWEEP, skipped(`${it} has not run yet.`));
-    else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + LONGEST_SWEEP_MS) {
-      yield fail(`${it} has not run since ${lastAttemptTime}: ${effect}.`, toJob('run'));
+    else if (lastAttemptTime === undefined)
+      yield markAsPending(AWAITING_SWEEPS, skipped(`${subject} has not run yet.`));
+    else if (clock.now() - Date.parse(lastAttemptTime) > toMilliseconds(sweep.every) + MAX_SWEEP_MS) {
+      yield fail(`${subject} has not run since ${lastAttemptTime}: ${effect}.`, jobCommand('run'));
     } else if (code > 0) {
       // A sweep fails until its grants apply and its indexes are built.
       const text = `The sweep failed at its last run, with code ${code}.`;
-      yield awaiting(FIRST_SWEEP, fail(text, 'Search the function’s log for "sweep failed".'));
-    } else yield ok(`${it} is running.`);
+      yield markAsPending(AWAITING_SWEEPS, fail(text, 'Search the function’s log for "sweep failed".'));
+    } else yield ok(`${subject} is running.`);
   },
 
   async *alerts({ source }, { cloud, description }) {
     const { alertPolicies = [] } = (await cloud.read('alerts', `projects/${description.project}`)) ?? {};
     // The name is quoted inside a filter string, so the quotes are escaped in the JSON.
     const quoted = `\\"${idOf(source)}\\"`;
-    const watching = alertPolicies.filter(
+    const matchingPolicies = alertPolicies.filter(
       ({ enabled, validity, conditions = [] }) =>
         enabled === true && !validity?.code && JSON.stringify(conditions).includes(quoted),
     );
-    if (watching.length === 0)
+    if (matchingPolicies.length === 0)
       yield warn(
         `No alert watches ${idOf(source)}.`,
         'Turn on alerts in the config file, or deploy the monitoring module.',
       );
-    else if (watching.some(({ notificationChannels = [] }) => notificationChannels.length > 0))
+    else if (matchingPolicies.some(({ notificationChannels = [] }) => notificationChannels.length > 0))
       yield ok(`An alert with a notification channel watches ${idOf(source)}.`);
     else
       yield warn(
@@ -233,41 +252,41 @@ export const PROCESSES: Checks = {
 };
 
 /** Variables that change what a function does. The platform sets others, which no description has. */
-const OURS =
+const TOOLKIT_VARIABLE_PATTERN =
   /^(DEDUP|ORDER|DELAY|OUTBOX|HANDLER|SOURCE|COLLECTION|CONSUMER|COUNTER_|WAKE_|REPUBLISHER_|REDIS_PREFIX|POSTGRES_SCHEMA|FIRESTORE_DATABASE)/;
 /** Cloud Scheduler starts no run while one is in flight, and `HANDLER_TIMEOUT` may be 600 s. */
-const LONGEST_SWEEP_MS = 600_000;
-const FIRST_SWEEP = 'sweeps to succeed';
+const MAX_SWEEP_MS = 600_000;
+const AWAITING_SWEEPS = 'sweeps to succeed';
 /** The republisher of every release needs these variables to start. */
 const REPUBLISHER_VARIABLES = ['ALLOWED_TOPICS', 'DEAD_LETTER_TOPIC'];
 
 export const wakeQueueOf = (environment: Environment, project: string): string | undefined =>
   optional(environment, 'WAKE_QUEUE') && taskQueue(environment, project, 'WAKE_QUEUE');
 
-const listIn = (environment: Environment, variable: string): readonly string[] =>
+const readListVariable = (environment: Environment, variable: string): readonly string[] =>
   optional(environment, variable)?.split(/\s*,\s*/) ?? [];
 
-async function serving(cloud: Cloud, service: string): Promise<Judgement> {
-  const found = await cloud.read('service', service);
-  const it = `The service ${idOf(service)}`;
-  if (found === undefined) return fail(`${it} does not exist.`, DEPLOY_AGAIN);
-  const { state, message = 'Cloud Run gives no reason' } = found.terminalCondition ?? {};
-  const { scaling, traffic = [], latestReadyRevision = '' } = found;
+async function checkServing(cloud: Cloud, service: string): Promise<CheckResult> {
+  const resource = await cloud.read('service', service);
+  const subject = `The service ${idOf(service)}`;
+  if (resource === undefined) return fail(`${subject} does not exist.`, DEPLOY_AGAIN);
+  const { state, message = 'Cloud Run gives no reason' } = resource.terminalCondition ?? {};
+  const { scaling, traffic = [], latestReadyRevision = '' } = resource;
   // This is how a service is switched off: https://cloud.google.com/run/docs/configuring/services/manual-scaling
   if (scaling?.scalingMode === 'MANUAL' && !scaling.manualInstanceCount)
-    return fail(`${it} is disabled: it is scaled to 0 instances.`, 'Set its scaling to automatic.');
+    return fail(`${subject} is disabled: it is scaled to 0 instances.`, 'Set its scaling to automatic.');
   if (state === 'CONDITION_SUCCEEDED') {
-    const older = traffic.find(
+    const olderRevision = traffic.find(
       ({ revision, percent }) => percent && revision && idOf(revision) !== idOf(latestReadyRevision),
     );
-    return older === undefined
-      ? ok(`${it} is ready.`)
+    return olderRevision === undefined
+      ? ok(`${subject} is ready.`)
       : warn(
-          `${it} sends ${older.percent}% of its requests to ${older.revision}, which is not its latest revision.`,
+          `${subject} sends ${olderRevision.percent}% of its requests to ${olderRevision.revision}, which is not its latest revision.`,
           'Finish the rollout or rollback. Desk checks only the variables of the latest revision.',
         );
   }
   return state === 'CONDITION_FAILED'
-    ? fail(`${it} is not ready: ${message}`, 'Search its log for "cannot start".')
-    : awaiting('services to start', warn(`${it} is being deployed.`, 'Check again in a minute.'));
+    ? fail(`${subject} is not ready: ${message}`, 'Search its log for "cannot start".')
+    : markAsPending('services to start', warn(`${subject} is being deployed.`, 'Check again in a minute.'));
 }

@@ -7,54 +7,66 @@ import { findUnmigrated } from '../../../core/unmigrated.ts';
 import type { DescribedFunction } from '../../core/description.ts';
 import { type Deployment, idOf, settingOf, usesLatest } from '../../core/deployment.ts';
 import { link } from '../../core/view.ts';
-import { type Checks, fail, INDEX_BUILDS, type Judgement, locationOf, ok, warn, withSteps } from './check.ts';
+import {
+  type Checks,
+  fail,
+  AWAITING_INDEXES,
+  type CheckResult,
+  locationOf,
+  ok,
+  warn,
+  withRunbook,
+} from './check.ts';
 
 type Suffix = keyof typeof COLLECTIONS;
 
 /** How many streams are checked per consumer. Their IDs are hashes, so the first ones are a fair sample. */
-const SAMPLE = 20;
-const APPLY_STORE = 'Apply the store-firestore module, and wait for its operations to finish.';
+const STREAM_SAMPLE_SIZE = 20;
+const APPLY_STORE_REMEDY = 'Apply the store-firestore module, and wait for its operations to finish.';
 
-export function collectionsOf(described: DescribedFunction): readonly Suffix[] {
-  const { kind, claims, streams, delays, hasOutbox, environment } = described;
-  const when = (isUsed: unknown, ...suffixes: Suffix[]): Suffix[] => (isUsed ? suffixes : []);
+export function collectionsOf(consumerConfig: DescribedFunction): readonly Suffix[] {
+  const { kind, claims, streams, delays, hasOutbox, environment } = consumerConfig;
+  const includeIf = (isUsed: unknown, ...suffixes: Suffix[]): Suffix[] => (isUsed ? suffixes : []);
   return [
-    ...when(claims?.store === 'firestore' || usesLatest(described), 'claims'),
-    ...when(streams, 'order-streams', 'order-held'),
-    ...when(hasOutbox, 'outbox-rows', 'outbox-streams'),
-    ...when(streams || (delays && environment['DELAY_PAYLOADS'] !== 'off'), 'payload', 'payload-chunks'),
-    ...when(delays && delays.ledger !== 'off', 'schedules'),
-    ...when(kind === 'saga', 'sagas'),
+    ...includeIf(claims?.store === 'firestore' || usesLatest(consumerConfig), 'claims'),
+    ...includeIf(streams, 'order-streams', 'order-held'),
+    ...includeIf(hasOutbox, 'outbox-rows', 'outbox-streams'),
+    ...includeIf(streams || (delays && environment['DELAY_PAYLOADS'] !== 'off'), 'payload', 'payload-chunks'),
+    ...includeIf(delays && delays.ledger !== 'off', 'schedules'),
+    ...includeIf(kind === 'saga', 'sagas'),
   ];
 }
 
-export const STORES: Checks = {
-  async *'claims.answer'(described, { storesOf }) {
-    if (described.claims === undefined) return;
-    await storesOf(described).claim(hashOf('doctor'));
-    yield ok(`The deduplication store (${described.claims.store}) is responding.`);
+export const STORE_CHECKS: Checks = {
+  async *'claims.answer'(consumerConfig, { storesOf }) {
+    if (consumerConfig.claims === undefined) return;
+    await storesOf(consumerConfig).claim(hashOf('doctor'));
+    yield ok(`The deduplication store (${consumerConfig.claims.store}) is responding.`);
   },
 
-  async *'firestore.database'(described, deployment) {
-    if (collectionsOf(described).length === 0) return;
-    const found = await deployment.cloud.read('database', databaseOf(described, deployment));
-    const it = `The database ${described.firestore.database}`;
-    if (found?.type !== 'FIRESTORE_NATIVE')
-      return yield fail(`${it} ${found ? 'is not in Native mode' : 'does not exist'}.`, APPLY_STORE);
-    const { locationId = '', databaseEdition, concurrencyMode = '' } = found;
-    const region = described.service === undefined ? locationId : locationOf(described.service);
-    const problems: Judgement[] = [];
+  async *'firestore.database'(consumerConfig, deployment) {
+    if (collectionsOf(consumerConfig).length === 0) return;
+    const database = await deployment.cloud.read('database', databaseOf(consumerConfig, deployment));
+    const subject = `The database ${consumerConfig.firestore.database}`;
+    if (database?.type !== 'FIRESTORE_NATIVE')
+      return yield fail(
+        `${subject} ${database ? 'is not in Native mode' : 'does not exist'}.`,
+        APPLY_STORE_REMEDY,
+      );
+    const { locationId = '', databaseEdition, concurrencyMode = '' } = database;
+    const region = consumerConfig.service === undefined ? locationId : locationOf(consumerConfig.service);
+    const problems: CheckResult[] = [];
     if (databaseEdition === 'ENTERPRISE')
       problems.push(
         fail(
-          `${it} uses the Enterprise edition, which creates no single-field indexes, so every query scans its collection.`,
+          `${subject} uses the Enterprise edition, which creates no single-field indexes, so every query scans its collection.`,
           'Use a Standard edition database. The store-firestore module creates one.',
         ),
       );
     if (concurrencyMode.startsWith('OPTIMISTIC'))
       problems.push(
         warn(
-          `${it} uses optimistic concurrency, so writes to a busy stream or counter can keep failing.`,
+          `${subject} uses optimistic concurrency, so writes to a busy stream or counter can keep failing.`,
           'Set its concurrency mode to PESSIMISTIC, as the store-firestore module does.',
         ),
       );
@@ -62,16 +74,16 @@ export const STORES: Checks = {
     if (locationId.includes('-') && locationId !== region)
       problems.push(
         warn(
-          `${it} is in ${locationId} but the function is in ${region}, so each call crosses regions.`,
+          `${subject} is in ${locationId} but the function is in ${region}, so each call crosses regions.`,
           `Deploy the function in ${locationId}.`,
         ),
       );
-    yield* problems.length > 0 ? problems : [ok(`${it} is in Native mode, in ${locationId}.`)];
+    yield* problems.length > 0 ? problems : [ok(`${subject} is in Native mode, in ${locationId}.`)];
   },
 
-  async *'firestore.indexes'(described, deployment) {
-    for (const suffix of collectionsOf(described)) {
-      const { collection, field } = await fieldsOf(described, deployment, suffix);
+  async *'firestore.indexes'(consumerConfig, deployment) {
+    for (const suffix of collectionsOf(consumerConfig)) {
+      const { collection, field } = await fieldsOf(consumerConfig, deployment, suffix);
       // A field without a setting has that of its collection, and a collection without one indexes everything.
       const isIndexed = (name: string, order = 'ASCENDING', states = ['READY']): boolean => {
         const setting = field(name) ?? field('*');
@@ -91,73 +103,80 @@ export const STORES: Checks = {
       if (missing.length > 0) {
         const text = `${collection} has no ready index on ${missing.join(', ')}, so its queries fail.`;
         const isBuilding = fieldsWithout('READY', 'CREATING').length === 0;
-        yield { ...fail(text, APPLY_STORE), ...(isBuilding && { awaits: INDEX_BUILDS }) };
+        yield { ...fail(text, APPLY_STORE_REMEDY), ...(isBuilding && { awaits: AWAITING_INDEXES }) };
       } else if (isIndexed('*'))
         yield warn(
           `${collection} indexes every field, which limits it to 500 writes per second.`,
-          APPLY_STORE,
+          APPLY_STORE_REMEDY,
         );
       else yield ok(`${collection} has the required indexes and index exemption.`);
     }
   },
 
-  async *'firestore.ttl'(described, deployment) {
-    for (const suffix of collectionsOf(described).filter((each) => COLLECTIONS[each].hasTtl)) {
-      const { collection, field } = await fieldsOf(described, deployment, suffix);
+  async *'firestore.ttl'(consumerConfig, deployment) {
+    for (const suffix of collectionsOf(consumerConfig).filter((candidate) => COLLECTIONS[candidate].hasTtl)) {
+      const { collection, field } = await fieldsOf(consumerConfig, deployment, suffix);
       const state = field(TTL_FIELD)?.ttlConfig?.state;
       const text = `${collection} has no active TTL policy, so expired documents are never deleted.`;
       yield state === 'ACTIVE'
         ? ok(`${collection} has an active TTL policy.`)
-        : { ...warn(text, APPLY_STORE), ...(state === 'CREATING' && { awaits: 'TTL policies to build' }) };
+        : {
+            ...warn(text, APPLY_STORE_REMEDY),
+            ...(state === 'CREATING' && { awaits: 'TTL policies to build' }),
+          };
     }
   },
 
-  async *'firestore.upgraded'(described, { storesOf }) {
-    if (collectionsOf(described).length === 0) return;
-    const { streams, ledger, outbox = {} } = storesOf(described);
+  async *'firestore.upgraded'(consumerConfig, { storesOf }) {
+    if (collectionsOf(consumerConfig).length === 0) return;
+    const { streams, ledger, outbox = {} } = storesOf(consumerConfig);
     const results = await Promise.all(
-      [streams, ledger, outbox].map((store) => findUnmigrated(store, described.consumer)),
+      [streams, ledger, outbox].map((store) => findUnmigrated(store, consumerConfig.consumer)),
     );
     const findings = results.filter((finding) => finding !== undefined);
     for (const { message } of findings) {
       yield fail(message, 'Stop every process of the earlier release before you run the command.');
     }
-    if (findings.length === 0) yield ok(`${described.consumer} has no data that needs an upgrade.`);
+    if (findings.length === 0) yield ok(`${consumerConfig.consumer} has no data that needs an upgrade.`);
   },
 
-  async *'streams.readable'(described, deployment) {
-    const sample = await sampleOf(described, deployment);
+  async *'streams.readable'(consumerConfig, deployment) {
+    const sample = await sampleStreams(consumerConfig, deployment);
     if (sample.length === 0) return;
-    const source = described.streams?.scope === 'source' ? described.source : '';
-    const stray = sample.find(({ ref }) => ref.source !== source);
+    const source = consumerConfig.streams?.scope === 'source' ? consumerConfig.source : '';
+    const foreignStream = sample.find(({ ref }) => ref.source !== source);
     if (sample.some((stream) => !('state' in stream))) {
       yield fail(
-        `${described.consumer} has streams in a format that this version cannot read.`,
+        `${consumerConfig.consumer} has streams in a format that this version cannot read.`,
         'Deploy the version that wrote them. See docs/upgrades.md.',
       );
-    } else if (stray !== undefined) {
+    } else if (foreignStream !== undefined) {
       yield warn(
-        `${described.consumer} has streams of ${idOf(stray.ref.source) || 'another ORDER_SCOPE'}, which it no longer processes.`,
-        withSteps(
+        `${consumerConfig.consumer} has streams of ${idOf(foreignStream.ref.source) || 'another ORDER_SCOPE'}, which it no longer processes.`,
+        withRunbook(
           'Find out whether its subscription or ORDER_SCOPE has changed.',
           'docs/incidents/subscription-recreated.md',
         ),
       );
     } else
-      yield ok(`The sampled streams of ${described.consumer} are readable and belong to its subscription.`);
+      yield ok(
+        `The sampled streams of ${consumerConfig.consumer} are readable and belong to its subscription.`,
+      );
   },
 
-  async *'streams.counters'(described, deployment) {
-    const sample = await sampleOf(described, deployment);
-    const compared = await Promise.all(sample.map((stream) => judgeCounter(described, deployment, stream)));
-    yield* compared.filter((judgement) => judgement !== undefined);
+  async *'streams.counters'(consumerConfig, deployment) {
+    const sample = await sampleStreams(consumerConfig, deployment);
+    const counterResults = await Promise.all(
+      sample.map((stream) => checkCounter(consumerConfig, deployment, stream)),
+    );
+    yield* counterResults.filter((result) => result !== undefined);
   },
 
-  async *'redis.memory'(described, { storesOf }) {
-    if (described.claims?.store !== 'redis') return;
-    const { info } = await storesOf(described).redis();
-    const [used, most] = [Number(info['used_memory']), Number(info['maxmemory'])];
-    yield most > 0 && used > 0.9 * most
+  async *'redis.memory'(consumerConfig, { storesOf }) {
+    if (consumerConfig.claims?.store !== 'redis') return;
+    const { info } = await storesOf(consumerConfig).redis();
+    const [usedMemory, maxMemory] = [Number(info['used_memory']), Number(info['maxmemory'])];
+    yield maxMemory > 0 && usedMemory > 0.9 * maxMemory
       ? warn(
           'Redis is using more than 90% of its memory. When it is full, every delivery fails.',
           'Give it more memory.',
@@ -165,9 +184,9 @@ export const STORES: Checks = {
       : ok('Redis has enough free memory.');
   },
 
-  async *'redis.durable'(described, { storesOf }) {
-    if (described.claims?.store !== 'redis') return;
-    const { info } = await storesOf(described).redis();
+  async *'redis.durable'(consumerConfig, { storesOf }) {
+    if (consumerConfig.claims?.store !== 'redis') return;
+    const { info } = await storesOf(consumerConfig).redis();
     yield info['aof_enabled'] === '1' || Number(info['connected_slaves']) > 0
       ? ok('Redis has a replica or an append-only file.')
       : warn(
@@ -176,10 +195,10 @@ export const STORES: Checks = {
         );
   },
 
-  async *'redis.flushed'(described, { storesOf, cloud, clock }) {
-    if (described.claims?.store !== 'redis') return;
-    const { markedAtMs } = await storesOf(described).redis();
-    const remedy = withSteps('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
+  async *'redis.flushed'(consumerConfig, { storesOf, cloud, clock }) {
+    if (consumerConfig.claims?.store !== 'redis') return;
+    const { markedAtMs } = await storesOf(consumerConfig).redis();
+    const remedy = withRunbook('Do not seek or replay.', 'docs/incidents/redis-flushed.md');
     const effect = 'duplicates of earlier messages will run again';
     if (markedAtMs === undefined)
       return yield fail(`Redis was flushed, or no function has connected to it yet: ${effect}.`, remedy);
@@ -187,66 +206,75 @@ export const STORES: Checks = {
     // flush.
     const since = new Date(markedAtMs).toISOString();
     const { createTime = since } =
-      (described.service && (await cloud.read('service', described.service))) || {};
-    const isYoung = clock.now() - markedAtMs < toMilliseconds(settingOf(described, 'DEDUP_RETENTION'));
-    yield isYoung && markedAtMs > Date.parse(createTime) + FIRST_START_MS
+      (consumerConfig.service && (await cloud.read('service', consumerConfig.service))) || {};
+    const isWithinRetention =
+      clock.now() - markedAtMs < toMilliseconds(settingOf(consumerConfig, 'DEDUP_RETENTION'));
+    yield isWithinRetention && markedAtMs > Date.parse(createTime) + FIRST_START_GRACE_MS
       ? warn(`Redis was flushed or replaced before ${since}: ${effect}.`, remedy)
       : ok(`Redis has kept its records since ${since}.`);
   },
 };
 
 /** Allows for the time between a service's creation and its first connection, including its build. */
-const FIRST_START_MS = 900_000;
+const FIRST_START_GRACE_MS = 900_000;
 
 export const databaseOf = ({ firestore }: DescribedFunction, { description }: Deployment): string =>
   `projects/${description.project}/databases/${firestore.database}`;
 
-async function fieldsOf(described: DescribedFunction, deployment: Deployment, suffix: Suffix) {
-  const collection = `${described.firestore.collectionPrefix}-${suffix}`;
-  const { fields = [] } = (await deployment.cloud.read('fields', databaseOf(described, deployment))) ?? {};
+async function fieldsOf(consumerConfig: DescribedFunction, deployment: Deployment, suffix: Suffix) {
+  const collection = `${consumerConfig.firestore.collectionPrefix}-${suffix}`;
+  const { fields = [] } =
+    (await deployment.cloud.read('fields', databaseOf(consumerConfig, deployment))) ?? {};
   return {
     collection,
     field: (path: string) => fields.find(({ name }) => name.endsWith(`/${collection}/fields/${path}`)),
   };
 }
 
-async function sampleOf(described: DescribedFunction, { storesOf }: Deployment) {
-  if (described.streams === undefined) return [];
-  return (await storesOf(described).streams.list(described.consumer, { state: 'any', limit: SAMPLE }))
-    .streams;
+async function sampleStreams(consumerConfig: DescribedFunction, { storesOf }: Deployment) {
+  if (consumerConfig.streams === undefined) return [];
+  return (
+    await storesOf(consumerConfig).streams.list(consumerConfig.consumer, {
+      state: 'any',
+      limit: STREAM_SAMPLE_SIZE,
+    })
+  ).streams;
 }
 
 /** Reads the counter after the stream, so that an active publisher cannot make the counter appear to be behind. */
-async function judgeCounter(
-  described: DescribedFunction,
+async function checkCounter(
+  consumerConfig: DescribedFunction,
   { storesOf }: Deployment,
   stream: ListedStream,
-): Promise<Judgement | undefined> {
+): Promise<CheckResult | undefined> {
   if (!('state' in stream) || stream.state.epoch === null) return undefined;
-  const { consumer, environment } = described;
-  const { counters, streams } = storesOf(described);
+  const { consumer, environment } = consumerConfig;
+  const { counters, streams } = storesOf(consumerConfig);
   const { ref, state } = stream;
-  const it = `The counter of ${ref.key}`;
-  const remedy = withSteps('Stop its publishers.', 'docs/incidents/firestore-restored.md');
+  const subject = `The counter of ${ref.key}`;
+  const remedy = withRunbook('Stop its publishers.', 'docs/incidents/firestore-restored.md');
   const counter = await counters.read(ref.key);
   if (counter === undefined)
     return environment['ORDER_START'] === 'counter'
-      ? fail(`${it} is missing, and ${consumer} will reject numbers from a new counter.`, remedy)
+      ? fail(`${subject} is missing, and ${consumer} will reject numbers from a new counter.`, remedy)
       : warn(
           `${consumer} has streams with an epoch whose counter is not in its database.`,
-          withSteps(
+          withRunbook(
             'Stop the publishers, unless they keep their counters in another database.',
             'docs/incidents/firestore-restored.md',
           ),
         );
   if (state.epoch !== counter.epoch)
-    return fail(`${it} was replaced, and its epoch no longer matches the stream of ${consumer}.`, remedy);
-  const advance = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
-  const behind = `${it} will issue ${counter.next} next, but ${consumer}`;
+    return fail(
+      `${subject} was replaced, and its epoch no longer matches the stream of ${consumer}.`,
+      remedy,
+    );
+  const advanceLink = link('Then advance the counter', 'counters advance', { key: ref.key, consumer });
+  const behindText = `${subject} will issue ${counter.next} next, but ${consumer}`;
   if (counter.next <= state.last)
-    return fail(`${behind} has already processed number ${state.last}.`, remedy, advance);
+    return fail(`${behindText} has already processed number ${state.last}.`, remedy, advanceLink);
   const [held] = await streams.held(ref, counter.next, 1);
   return held !== undefined && held.number >= ((await counters.read(ref.key)) ?? counter).next
-    ? fail(`${behind} already holds number ${held.number}.`, remedy, advance)
+    ? fail(`${behindText} already holds number ${held.number}.`, remedy, advanceLink)
     : ok(`The sampled counters are ahead of ${consumer}.`);
 }

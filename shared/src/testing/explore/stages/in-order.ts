@@ -15,8 +15,16 @@ import type { StreamAdmin, StreamRef, StreamStore } from '../../../order/stream-
 import type { Machine } from '../machine.ts';
 import { SOURCE } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { CONSUMER, type Ground, deliverTo, type Pass, type Stage, storeSteps, watched } from '../stage.ts';
-import { PROMISES, type StepKind } from '../world.ts';
+import {
+  CONSUMER,
+  type RunContext,
+  deliverTo,
+  type Pass,
+  type Stage,
+  storeSteps,
+  observeHandler,
+} from '../stage.ts';
+import { BUILT_IN_INVARIANTS, type StepKind } from '../world.ts';
 
 const SWEEP_EVERY_MS = 60_000;
 
@@ -24,13 +32,15 @@ const SWEEP_EVERY_MS = 60_000;
 type Ordering = typeof orderedDelivery;
 
 export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
-  open(ground) {
-    const streams = openStreams(ground, ordering);
+  open(runContext) {
+    const streams = openStreams(runContext, ordering);
     return {
       start(machine, publisher, handler) {
         const ordered = streams.start(machine);
-        const inTurn = streams.inTurn(watched(ground, handler, { endsBy: 'ack', isLeased: true }));
-        const handle = guarded(inTurn, {
+        const orderChecked = streams.inTurn(
+          observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }),
+        );
+        const handle = guarded(orderChecked, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
           inOrder: ordered.middleware,
@@ -53,32 +63,32 @@ export type Streams = Readonly<{
   hasWork(): boolean;
 }>;
 
-export function openStreams(ground: Ground, ordering: Ordering = orderedDelivery): Streams {
-  const { world, observed, messages, indexOf } = ground;
+export function openStreams(runContext: RunContext, ordering: Ordering = orderedDelivery): Streams {
+  const { world, observed, messages, indexOf } = runContext;
   const store = memoryStreams({ clock: world.clock });
-  const numbered = messages.map((message, index) =>
+  const sequences = messages.map((message, index) =>
     indexOf(message) === index ? sequenceOf(message) : undefined,
   );
-  const keys = new Set(numbered.map((sequence) => sequence?.key).filter((key) => key !== undefined));
-  const begun = new Set<number>();
+  const keys = new Set(sequences.map((sequence) => sequence?.key).filter((key) => key !== undefined));
+  const startedMessages = new Set<number>();
 
   /** Returns the earlier sequence numbers in the stream whose handler has not finished. */
-  const missingBefore = ({ key, number }: Sequence): readonly number[] =>
-    numbered.flatMap((other, index) =>
+  const unfinishedBefore = ({ key, number }: Sequence): readonly number[] =>
+    sequences.flatMap((other, index) =>
       other?.key === key && other.number < number && !observed.isCompleted(index) ? [other.number] : [],
     );
   return {
     start: (machine) =>
-      ordering(streamSteps(machine, store, ground), { clock: machine.clock, newId: machine.newId }),
+      ordering(streamSteps(machine, store, runContext), { clock: machine.clock, newId: machine.newId }),
     inTurn: (handler) => async (message, context) => {
       const index = indexOf(message);
-      const sequence = index === undefined ? undefined : numbered[index];
-      if (index !== undefined && sequence !== undefined && !begun.has(index)) {
-        begun.add(index);
-        const missing = missingBefore(sequence);
+      const sequence = index === undefined ? undefined : sequences[index];
+      if (index !== undefined && sequence !== undefined && !startedMessages.has(index)) {
+        startedMessages.add(index);
+        const missing = unfinishedBefore(sequence);
         if (missing.length > 0)
           world.broke(
-            PROMISES.order,
+            BUILT_IN_INVARIANTS.order,
             `Sequence number ${sequence.number} started before ${missing.join(', ')} finished.`,
             index,
           );
@@ -99,20 +109,24 @@ export const sweepOf = (ordered: OrderedDelivery, inner: Handler, machine: Machi
   };
 };
 
-function streamSteps(machine: Machine, store: MemoryStreams, ground: Ground): StreamStore & StreamAdmin {
+function streamSteps(
+  machine: Machine,
+  store: MemoryStreams,
+  runContext: RunContext,
+): StreamStore & StreamAdmin {
   const call = <Value>(
     name: string,
     kind: StepKind,
     key: string,
     apply: () => Promise<Value>,
-    answer: (value: Value) => string,
+    describeResult: (value: Value) => string,
   ) =>
     machine.call({
       name: `order/${name}`,
       kind,
       about: () => `order/${name} ${key}`,
       apply,
-      answer,
+      answer: describeResult,
       lost: storeUnavailable,
     });
   const stateOf = (ref: StreamRef): string => {
@@ -121,7 +135,7 @@ function streamSteps(machine: Machine, store: MemoryStreams, ground: Ground): St
     return `${state.last} done, ${state.held} held${state.lease ? ', leased' : ''}${state.blocked ? ', blocked' : ''}`;
   };
   return {
-    ...storeSteps(machine, store, 'order', { count: 'read', countHeld: 'read' }, ground),
+    ...storeSteps(machine, store, 'order', { count: 'read', countHeld: 'read' }, runContext),
     read: (ref) =>
       call(
         'read',

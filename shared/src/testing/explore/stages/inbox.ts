@@ -19,25 +19,27 @@ import { relay } from '../../../outbox/relay.ts';
 import type { Publisher } from '../../../publish/publisher.ts';
 import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { deliverTo, type Ground, type Pass, type Stage, watched } from '../stage.ts';
-import { PROMISES } from '../world.ts';
+import { deliverTo, type RunContext, type Pass, type Stage, observeHandler } from '../stage.ts';
+import { BUILT_IN_INVARIANTS } from '../world.ts';
 import { claimSteps, STORE_TIMEOUT_MS } from './once.ts';
-import { hasPendingRows, outboxNetwork, ownedTable, relayPass } from './rows.ts';
+import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './rows.ts';
 
 export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
   hasDocuments: true,
-  open(ground) {
-    const { world, observed } = ground;
-    const { start, hasWork, documents } = openInbox(ground, (message) => {
+  open(runContext) {
+    const { world, observed } = runContext;
+    const { start, hasWork, documents } = openInbox(runContext, (message) => {
       if (observed.isCompleted(message))
-        world.broke(PROMISES.once, 'The message was committed twice.', message);
+        world.broke(BUILT_IN_INVARIANTS.once, 'The message was committed twice.', message);
       observed.completed(message);
       observed.recorded(message);
     });
     return {
       start(machine, publisher, handler) {
         const started = start(machine, publisher);
-        const handle = started.around(watched(ground, handler, { endsBy: 'commit', isLeased: true }));
+        const handle = started.around(
+          observeHandler(runContext, handler, { endsBy: 'commit', isLeased: true }),
+        );
         return { deliver: deliverTo(handle, machine), passes: [started.relay] };
       },
       hasWork,
@@ -57,21 +59,21 @@ type Inbox = Readonly<{
   documents(): Readonly<Record<string, unknown>>;
 }>;
 
-export function openInbox(ground: Ground, onCommit?: (message: number) => void): Inbox {
+export function openInbox(runContext: RunContext, onCommit?: (message: number) => void): Inbox {
   const network: Network = (request, send) => {
-    const message = ground.world.current()?.message;
-    return outboxNetwork(ground, 'inbox')(request, async () => {
-      const answer = await send();
-      if (request === 'commit' && answer === 'committed' && message !== undefined) onCommit?.(message);
-      return answer;
+    const message = runContext.world.current()?.message;
+    return outboxNetwork(runContext, 'inbox')(request, async () => {
+      const result = await send();
+      if (request === 'commit' && result === 'committed' && message !== undefined) onCommit?.(message);
+      return result;
     });
   };
-  const table = ownedTable(ground);
-  const memory = memoryInboxDocuments({ clock: ground.world.clock, network, table, shards: 1 });
-  for (const [id, value] of Object.entries(ground.documents)) memory.put(id, value);
-  const ids = new Set(Object.keys(ground.documents));
+  const table = tableWithRowOwners(runContext);
+  const memory = memoryInboxDocuments({ clock: runContext.world.clock, network, table, shards: 1 });
+  for (const [id, value] of Object.entries(runContext.documents)) memory.put(id, value);
+  const ids = new Set(Object.keys(runContext.documents));
   /** A read returns a copy, as a database does: a handler that changes it has written nothing yet. */
-  const tracked = (transaction: MemoryTransaction): MemoryTransaction => ({
+  const trackWrites = (transaction: MemoryTransaction): MemoryTransaction => ({
     ...transaction,
     get: async (id) => structuredClone(await transaction.get(id)),
     set(id, value) {
@@ -81,13 +83,14 @@ export function openInbox(ground: Ground, onCommit?: (message: number) => void):
   });
   const shared: MemoryInboxDocuments = {
     ...memory,
-    transact: (attempt, ...rest) => memory.transact((transaction) => attempt(tracked(transaction)), ...rest),
+    transact: (attempt, ...rest) =>
+      memory.transact((transaction) => attempt(trackWrites(transaction)), ...rest),
   };
   return {
     values: memory,
     start(machine, publisher) {
       const { clock, newId } = machine;
-      const store = documentInbox(claimSteps(shared, machine, 'inbox', ground), clock, STORE_TIMEOUT_MS);
+      const store = documentInbox(claimSteps(shared, machine, 'inbox', runContext), clock, STORE_TIMEOUT_MS);
       return {
         around: (handler) =>
           compose(inbox(store, { publisher, clock, newId })(handler), [

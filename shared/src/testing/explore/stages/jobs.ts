@@ -21,9 +21,9 @@ import { memoryOutbox } from '../../../outbox/memory/index.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { deliverTo, type Ground, type Stage, storeCall, watched } from '../stage.ts';
+import { deliverTo, type RunContext, type Stage, storeCall, observeHandler } from '../stage.ts';
 import type { Activity } from '../world.ts';
-import { hasPendingRows, outboxNetwork, ownedTable, relayPass } from './rows.ts';
+import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './rows.ts';
 
 /** The value that `handler` returns for the `jobs` stage. */
 export type JobService = Readonly<{
@@ -43,14 +43,14 @@ type Queue = Readonly<{
 
 export const jobsStage = (): Stage<JobService> => ({
   hasDocuments: true,
-  open(ground) {
-    const { world, observed } = ground;
-    const queue = openQueue(ground);
+  open(runContext) {
+    const { world, observed } = runContext;
+    const queue = openQueue(runContext);
     const { table, messageOf } = queue;
     const rows = memoryOutbox({
       clock: world.clock,
       table: table.outbox,
-      network: outboxNetwork(ground, 'outbox'),
+      network: outboxNetwork(runContext, 'outbox'),
       shards: 1,
     });
     return {
@@ -73,24 +73,24 @@ export const jobsStage = (): Stage<JobService> => ({
           ...role,
           handle: mapValues(role.handle, asRun),
         }));
-        const store = jobSteps(queue, machine, ground, runs);
+        const store = jobSteps(queue, machine, runContext, runs);
         const options = { clock, log: silent, random: () => 0.5, drainOnSigterm: false };
-        const working = world.within(world.begin('worker', undefined), () => worker(store, roles, options));
-        const enqueue = watched(ground, enqueueing(jobs(store, { clock }), service.toJob), {
+        const jobWorker = world.within(world.begin('worker', undefined), () => worker(store, roles, options));
+        const enqueue = observeHandler(runContext, enqueueing(jobs(store, { clock }), service.toJob), {
           endsBy: 'ack',
           isLeased: false,
         });
         return {
           deliver: deliverTo(compose(enqueue, [deadLettering(publisher, DEAD_LETTER_TOPIC)]), machine),
           passes: [relayPass(relay(rows, publisher, { clock, log: silent, newId }), table.outbox)],
-          stop: () => void working.stop(),
+          stop: () => void jobWorker.stop(),
         };
       },
       // A job that is enqueued for later than the run lasts has not failed to end.
       hasWork: () =>
         hasPendingRows(table.outbox) ||
         [...table.jobs.values()].some(
-          ({ token, runAtMs, createdMs }) => token > 0 || runAtMs - createdMs <= AWAITED_MS,
+          ({ token, runAtMs, createdMs }) => token > 0 || runAtMs - createdMs <= MAX_AWAITED_DELAY_MS,
         ),
       documents: () => Object.fromEntries(table.values),
       check() {
@@ -104,23 +104,23 @@ export const jobsStage = (): Stage<JobService> => ({
 });
 
 /** A run waits only for jobs that are due within half an hour. */
-const AWAITED_MS = 1_800_000;
+const MAX_AWAITED_DELAY_MS = 1_800_000;
 
-function openQueue(ground: Ground): Queue {
+function openQueue(runContext: RunContext): Queue {
   const messageOf = new Map<number, number | undefined>();
   const empty = memoryJobTable();
   const table: JobTable = {
     ...empty,
-    values: new Map(Object.entries(ground.documents)),
-    outbox: ownedTable(ground),
+    values: new Map(Object.entries(runContext.documents)),
+    outbox: tableWithRowOwners(runContext),
     nextId() {
       const id = empty.nextId();
-      messageOf.set(id, ground.world.current()?.message);
+      messageOf.set(id, runContext.world.current()?.message);
       return id;
     },
   };
   // Workers poll: a wake-up would also reach those of dead processes.
-  const { listen: _listen, ...store } = memoryJobs({ clock: ground.world.clock, table });
+  const { listen: _listen, ...store } = memoryJobs({ clock: runContext.world.clock, table });
   return { table, store, messageOf };
 }
 
@@ -128,7 +128,7 @@ function openQueue(ground: Ground): Queue {
 function jobSteps(
   { store, table }: Queue,
   machine: Machine,
-  ground: Ground,
+  runContext: RunContext,
   runs: ReadonlyMap<string, Activity>,
 ): Queue['store'] {
   const nameOf = ({ settle, renew, claim }: Exchange): string | undefined => {
@@ -139,18 +139,18 @@ function jobSteps(
   };
   return {
     ...store,
-    submit: (list) => storeCall(machine, 'jobs/submit', 'write', ground, () => store.submit(list)),
-    adopt: (...args) => storeCall(machine, 'jobs/adopt', 'read', ground, () => store.adopt(...args)),
-    exchange(owner, call, what) {
-      const name = nameOf(what);
-      const apply = () => store.exchange(owner, call, what);
+    submit: (list) => storeCall(machine, 'jobs/submit', 'write', runContext, () => store.submit(list)),
+    adopt: (...args) => storeCall(machine, 'jobs/adopt', 'read', runContext, () => store.adopt(...args)),
+    exchange(owner, call, exchange) {
+      const name = nameOf(exchange);
+      const apply = () => store.exchange(owner, call, exchange);
       if (name === undefined) return apply();
       return machine.call({
         name,
         kind: 'write',
         about: () => name,
         apply,
-        answer: textOf,
+        answer: describeExchange,
         lost: storeUnavailable,
       });
     },
@@ -158,12 +158,12 @@ function jobSteps(
       const run = runs.get(held.id);
       const { tx, commit, rollback } = await store.begin(held);
       const get = (id: string) =>
-        storeCall(machine, 'jobs/get', 'read', ground, async () => structuredClone(await tx.get(id)));
+        storeCall(machine, 'jobs/get', 'read', runContext, async () => structuredClone(await tx.get(id)));
       return {
         tx: { ...tx, get },
         commit(completion) {
-          const step = () => storeCall(machine, 'jobs/commit', 'write', ground, () => commit(completion));
-          return run === undefined ? step() : ground.world.within(run, step);
+          const step = () => storeCall(machine, 'jobs/commit', 'write', runContext, () => commit(completion));
+          return run === undefined ? step() : runContext.world.within(run, step);
         },
         rollback,
       };
@@ -171,9 +171,9 @@ function jobSteps(
   };
 }
 
-const textOf = ({ settled, renewed, claimed }: ExchangeAnswer): string =>
+const describeExchange = ({ settled, renewed, claimed }: ExchangeAnswer): string =>
   [
-    ...settled.map((one) => ('state' in one ? one.state : one.kind)),
+    ...settled.map((settlement) => ('state' in settlement ? settlement.state : settlement.kind)),
     ...renewed.map(({ kind }) => kind),
     ...claimed.map(
       ({ id, role, kind, attempt }) => `claimed job ${id} (${role}/${kind}), attempt ${attempt}`,

@@ -20,13 +20,13 @@ import { TOPIC } from '../messages.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import {
   CONSUMER,
-  type Ground,
+  type RunContext,
   deliverTo,
   type Pass,
   type Service,
   type Stage,
   storeSteps,
-  watched,
+  observeHandler,
 } from '../stage.ts';
 
 /** The pause of the queue before a task that failed is called again. */
@@ -39,17 +39,17 @@ type Ports = Readonly<{ queue: TaskQueue; ledger: MemoryLedger }>;
 type Mutate = (ports: Ports) => Ports;
 
 export const laterStage = (mutate?: Mutate): Stage<Handler> => ({
-  open(ground) {
-    const delays = openDelays(ground, mutate);
+  open(runContext) {
+    const delays = openDelays(runContext, mutate);
     return {
       start(machine, publisher, handler) {
         const { middleware, task, passes } = delays.start(machine, publisher);
-        const watching = watched(ground, handler, {
+        const observedHandler = observeHandler(runContext, handler, {
           endsBy: 'ack',
           isLeased: false,
           isTimed: true,
         });
-        const handle = guarded(watching, {
+        const handle = guarded(observedHandler, {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
           later: middleware,
@@ -79,18 +79,18 @@ export type Delays = Readonly<{
   hasWork(): boolean;
 }>;
 
-export function openDelays(ground: Ground, mutate: Mutate = (ports) => ports): Delays {
-  const { world, messages } = ground;
+export function openDelays(runContext: RunContext, mutate: Mutate = (ports) => ports): Delays {
+  const { world, messages } = runContext;
   const tasks = memoryTasks({ clock: world.clock });
   const ledger = memoryLedger({ clock: world.clock });
   const hasKeys = messages.some(({ attributes }) => attributes[ATTRIBUTE.scheduleKey] !== undefined);
   /** What a task is about. */
-  const owners = new Map<string, number | undefined>();
+  const messageByTask = new Map<string, number | undefined>();
   tasks.dispatchTo(
     (task) =>
-      ground.run(
+      runContext.run(
         'task',
-        owners.get(task.name),
+        messageByTask.get(task.name),
         async (service) => (await service.task?.(task)) ?? { status: 404 },
       ),
     TASK_BACKOFF_MS,
@@ -98,21 +98,21 @@ export function openDelays(ground: Ground, mutate: Mutate = (ports) => ports): D
   return {
     start(machine, publisher) {
       const { clock } = machine;
-      const named: TaskQueue = {
+      const trackingQueue: TaskQueue = {
         ...tasks,
         create(task, limits) {
-          if (!owners.has(task.name)) owners.set(task.name, world.current()?.message);
+          if (!messageByTask.has(task.name)) messageByTask.set(task.name, world.current()?.message);
           return tasks.create(task, limits);
         },
       };
       const { queue, ledger: kept } = mutate({
-        queue: storeSteps(machine, named, 'tasks', { create: 'write' }, ground),
+        queue: storeSteps(machine, trackingQueue, 'tasks', { create: 'write' }, runContext),
         ledger: storeSteps(
           machine,
           ledger,
           'ledger',
           { change: 'write', read: 'read', due: 'read', defer: 'write', pending: 'read' },
-          ground,
+          runContext,
         ),
       });
       const run = republish(

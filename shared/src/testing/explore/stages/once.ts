@@ -15,28 +15,28 @@ import type { Handler, Middleware } from '../../../core/handler.ts';
 import type { Clock } from '../../../core/clock.ts';
 import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
-import { currentName, deliverTo, type Ground, type Stage, watched } from '../stage.ts';
+import { currentMessageName, deliverTo, type RunContext, type Stage, observeHandler } from '../stage.ts';
 
 /** The timeout for a store call that hangs. */
 export const STORE_TIMEOUT_MS = 5_000;
 
 /** De-duplication over documents that fail: `dedup`, or what is put in its place on purpose. */
-export type Once = (documents: ClaimDocuments, parts: OnceParts) => Middleware;
+export type DedupFactory = (documents: ClaimDocuments, parts: OnceParts) => Middleware;
 
 type OnceParts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string }>;
 
-export const dedupOver: Once = (documents, { clock, guardClock, newId }) =>
+export const defaultDedup: DedupFactory = (documents, { clock, guardClock, newId }) =>
   dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 
 /** The kit's own tests pass a mutant. */
-export const onceStage = (once: Once = dedupOver): Stage<Handler> => ({
-  open(ground) {
-    const store = memoryDocuments({ clock: ground.world.clock });
+export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => ({
+  open(runContext) {
+    const store = memoryDocuments({ clock: runContext.world.clock });
     return {
       start(machine, publisher, handler) {
         const { clock, newId } = machine;
-        const documents = claimSteps(store, machine, 'once', ground);
-        const handle = guarded(watched(ground, handler, { endsBy: 'ack', isLeased: true }), {
+        const documents = claimSteps(store, machine, 'once', runContext);
+        const handle = guarded(observeHandler(runContext, handler, { endsBy: 'ack', isLeased: true }), {
           publisher,
           deadLetterTopic: DEAD_LETTER_TOPIC,
           once: once(documents, { clock, guardClock: clock, newId }),
@@ -54,66 +54,68 @@ export function claimSteps<Documents extends ClaimDocuments>(
   documents: Documents,
   machine: Machine,
   prefix: string,
-  ground: Ground,
+  runContext: RunContext,
 ): Documents {
   const lost = storeUnavailable;
-  const about = (): string => currentName(ground);
-  const written = (name: string, write: ClaimWrite, apply: () => ReturnType<ClaimDocuments['create']>) => {
-    const message = ground.world.current()?.message;
+  const messageName = (): string => currentMessageName(runContext);
+  const writeStep = (name: string, write: ClaimWrite, apply: () => ReturnType<ClaimDocuments['create']>) => {
+    const message = runContext.world.current()?.message;
     return machine.call({
       name: `${prefix}/${name}`,
       kind: 'write',
-      about: () => `${prefix}/${name} ${about()}`,
+      about: () => `${prefix}/${name} ${messageName()}`,
       async apply() {
-        const answer = await apply();
-        if (write.kind === 'done' && answer.kind === 'written' && message !== undefined)
-          ground.observed.recorded(message);
-        return answer;
+        const result = await apply();
+        if (write.kind === 'done' && result.kind === 'written' && message !== undefined)
+          runContext.observed.recorded(message);
+        return result;
       },
-      answer: (answer) => {
-        if (answer.kind === 'refused')
+      answer: (result) => {
+        if (result.kind === 'refused')
           return write.kind === 'claim' ? 'a record already exists' : 'rejected: the claim was lost';
-        return write.kind === 'claim' ? `claimed, token ${documents.tokenOf(answer.revision)}` : 'ok';
+        return write.kind === 'claim' ? `claimed, token ${documents.tokenOf(result.revision)}` : 'ok';
       },
       lost,
     });
   };
   return {
     ...documents,
-    create: (key, write) => written(NAMES[write.kind], write, () => documents.create(key, write)),
+    create: (key, write) => writeStep(STEP_NAMES[write.kind], write, () => documents.create(key, write)),
     update: (key, revision, write) =>
-      written(NAMES[write.kind], write, () => documents.update(key, revision, write)),
+      writeStep(STEP_NAMES[write.kind], write, () => documents.update(key, revision, write)),
     read: (key) =>
       machine.call({
         name: `${prefix}/look`,
         kind: 'read',
-        about: () => `${prefix}/look ${about()}`,
+        about: () => `${prefix}/look ${messageName()}`,
         apply: () => documents.read(key),
-        answer: textOf,
+        answer: describeClaim,
         lost,
       }),
     remove: (key, revision) =>
       machine.call({
         name: `${prefix}/release`,
         kind: 'write',
-        about: () => `${prefix}/release ${about()}`,
+        about: () => `${prefix}/release ${messageName()}`,
         apply: () => documents.remove(key, revision),
-        answer: (answer) => answer,
+        answer: (result) => result,
         lost,
       }),
   };
 }
 
-const NAMES: Readonly<Record<ClaimWrite['kind'], string>> = {
+const STEP_NAMES: Readonly<Record<ClaimWrite['kind'], string>> = {
   claim: 'claim',
   renewal: 'renew',
   done: 'complete',
 };
 
-function textOf(found: FoundClaim): string {
+function describeClaim(found: FoundClaim): string {
   if (found.kind !== 'found') return found.kind;
   const { record, readAtMs } = found;
   if (record.state === 'done') return 'done';
-  const leftMs = record.sinceMs + record.leaseMs - readAtMs;
-  return leftMs > 0 ? `claimed, for ${(leftMs / 1_000).toFixed(3)} s more` : 'claimed, lease expired';
+  const remainingMs = record.sinceMs + record.leaseMs - readAtMs;
+  return remainingMs > 0
+    ? `claimed, for ${(remainingMs / 1_000).toFixed(3)} s more`
+    : 'claimed, lease expired';
 }

@@ -16,9 +16,9 @@ import { type Outbox, outbox } from '../../../outbox/outbox.ts';
 import { relay } from '../../../outbox/relay.ts';
 import type { Publisher } from '../../../publish/publisher.ts';
 import type { Stage } from '../stage.ts';
-import { PROMISES } from '../world.ts';
+import { BUILT_IN_INVARIANTS } from '../world.ts';
 import { type PlainMessage, plainService } from './plain.ts';
-import { hasPendingRows, outboxNetwork, ownedTable, relayPass, type Sweeping } from './rows.ts';
+import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass, type SweepingRelay } from './rows.ts';
 
 /** The context of a handler that `explore` runs with an outbox. */
 export type OutboxContext = Context &
@@ -33,35 +33,36 @@ export type OutboxContext = Context &
 export type OutboxHandler = (call: PlainMessage, context: OutboxContext) => Promise<unknown>;
 
 export const outboxStage = (): Stage<OutboxHandler> =>
-  outboxOver(({ store, publisher, clock, newId }) => {
-    const relayed = relay(store, publisher, { clock, log: silent, newId });
+  createOutboxStage(({ store, publisher, clock, newId }) => {
+    const outboxRelay = relay(store, publisher, { clock, log: silent, newId });
     return {
-      sweep: relayed.sweep,
-      given: { transact: store.transact, outbox: outbox(store, { relay: relayed, clock, newId }) },
+      sweep: outboxRelay.sweep,
+      given: { transact: store.transact, outbox: outbox(store, { relay: outboxRelay, clock, newId }) },
     };
   });
 
 type Parts = Readonly<{ store: MemoryOutbox; publisher: Publisher; clock: Clock; newId(): string }>;
 
 /** Where `memoryOutbox` keeps the caller's own values. */
-const OWN = 'own/';
+const USER_DOCUMENT_PREFIX = 'own/';
 
 /** `open` makes the relay of a process, and what its handler gets in its context. The kit's own tests pass a mutant. */
-export const outboxOver = <Given extends object>(
-  open: (parts: Parts) => Sweeping & Readonly<{ given: Given }>,
+export const createOutboxStage = <Given extends object>(
+  open: (parts: Parts) => SweepingRelay & Readonly<{ given: Given }>,
 ): Stage<(call: PlainMessage, context: Context & Given) => Promise<unknown>> => ({
   hasDocuments: true,
-  open(ground) {
-    const table = ownedTable(ground);
-    for (const [id, value] of Object.entries(ground.documents)) table.put(`${OWN}${id}`, value);
+  open(runContext) {
+    const table = tableWithRowOwners(runContext);
+    for (const [id, value] of Object.entries(runContext.documents))
+      table.put(`${USER_DOCUMENT_PREFIX}${id}`, value);
     return {
       start(machine, publisher, handler) {
         callable('The return value of handler', handler);
         const { clock, newId } = machine;
-        const store = memoryOutbox({ clock, table, network: outboxNetwork(ground, 'outbox'), shards: 1 });
+        const store = memoryOutbox({ clock, table, network: outboxNetwork(runContext, 'outbox'), shards: 1 });
         const opened = open({ store, publisher, clock, newId });
         return {
-          ...plainService(ground, machine, (message, context) =>
+          ...plainService(runContext, machine, (message, context) =>
             handler(message, { ...context, ...opened.given }),
           ),
           passes: [relayPass(opened, table)],
@@ -69,17 +70,21 @@ export const outboxOver = <Given extends object>(
       },
       hasWork: () => hasPendingRows(table),
       documents: () =>
-        Object.fromEntries(table.named(OWN).map(({ name, value }) => [name.slice(OWN.length), value])),
+        Object.fromEntries(
+          table
+            .named(USER_DOCUMENT_PREFIX)
+            .map(({ name, value }) => [name.slice(USER_DOCUMENT_PREFIX.length), value]),
+        ),
       check() {
         const next = new Map<string, number>();
-        for (const { topic, attributes } of ground.observed.published) {
+        for (const { topic, attributes } of runContext.observed.published) {
           const number = Number(attributes[ATTRIBUTE.sequence]);
           if (Number.isNaN(number)) continue;
           const stream = `${attributes[ATTRIBUTE.sequenceKey]} of ${topic}`;
           const expected = next.get(stream) ?? 1;
           if (number > expected)
-            ground.world.broke(
-              PROMISES.order,
+            runContext.world.broke(
+              BUILT_IN_INVARIANTS.order,
               `Sequence number ${number} of ${stream} was published before ${expected}.`,
             );
           next.set(stream, Math.max(expected, number + 1));

@@ -8,7 +8,7 @@ import type { Message } from '../../../core/message.ts';
 import { callable } from '../../../core/options.ts';
 import { ack, type Outcome, retry } from '../../../core/outcome.ts';
 import type { Machine } from '../machine.ts';
-import { type Ground, deliverTo, type Service, type Stage, watched } from '../stage.ts';
+import { type RunContext, deliverTo, type Service, type Stage, observeHandler } from '../stage.ts';
 
 /** A message with `ack` and `nack`, like the one that Google's client passes to a listener. */
 export type PlainMessage = Message & Readonly<{ ack(): void; nack(): void }>;
@@ -17,19 +17,19 @@ export type PlainMessage = Message & Readonly<{ ack(): void; nack(): void }>;
 export type PlainHandler = (message: PlainMessage, context: Context) => unknown;
 
 export const plainStage = (): Stage<PlainHandler> => ({
-  open: (ground) => ({
+  open: (runContext) => ({
     start(machine, _publisher, handler) {
       callable('The return value of handler', handler);
-      return plainService(ground, machine, handler);
+      return plainService(runContext, machine, handler);
     },
   }),
 });
 
 export const pullStage = (): Stage<PlainHandler> => ({
-  open: (ground) => ({
+  open: (runContext) => ({
     start(machine, _publisher, listener) {
       callable('The return value of handler', listener);
-      return plainService(ground, machine, async (message, context) => {
+      return plainService(runContext, machine, async (message, context) => {
         await listener(message, context);
         // Without an ack or nack, the delivery times out and the message is redelivered.
         return new Promise(() => {});
@@ -39,22 +39,26 @@ export const pullStage = (): Stage<PlainHandler> => ({
 });
 
 /** What delivers to a handler that has nothing around it. */
-export const plainService = (ground: Ground, machine: Machine, handler: PlainHandler): Service => ({
+export const plainService = (runContext: RunContext, machine: Machine, handler: PlainHandler): Service => ({
   deliver(delivered, settleNow) {
-    const index = ground.indexOf(delivered);
+    const index = runContext.indexOf(delivered);
     const message: PlainMessage = {
       ...delivered,
       ack() {
-        if (index !== undefined) ground.observed.completed(index);
+        if (index !== undefined) runContext.observed.completed(index);
         settleNow(ack());
       },
       nack: () => settleNow(retry(new TransientError('NACK', 'The handler called nack().'))),
     };
-    const own = watched(ground, (given: PlainMessage, context) => run(handler, given, context), {
-      endsBy: 'ack',
-      isLeased: false,
-    });
-    return deliverTo((_same, context) => own(message, context), machine)(delivered);
+    const observedHandler = observeHandler(
+      runContext,
+      (received: PlainMessage, context) => run(handler, received, context),
+      {
+        endsBy: 'ack',
+        isLeased: false,
+      },
+    );
+    return deliverTo((_delivered, context) => observedHandler(message, context), machine)(delivered);
   },
 });
 

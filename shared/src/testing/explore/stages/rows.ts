@@ -3,34 +3,34 @@ import { ATTRIBUTE } from '../../../core/attributes.ts';
 import { type MemoryRow, memoryTable, type Network, type Table } from '../../../outbox/memory/table.ts';
 import { outgoingOf } from '../../../outbox/rows.ts';
 import { currentMachine } from '../machine.ts';
-import { type Ground, type Pass, storeCall } from '../stage.ts';
+import { type RunContext, type Pass, storeCall } from '../stage.ts';
 
-export type Sweeping = Readonly<{ sweep(context: Readonly<{ signal: AbortSignal }>): Promise<unknown> }>;
+export type SweepingRelay = Readonly<{ sweep(context: Readonly<{ signal: AbortSignal }>): Promise<unknown> }>;
 
 export const hasPendingRows = (table: Table): boolean =>
   table.rows().some(({ state }) => state === 'pending');
 
 /** Once a minute. A pass without pending rows is left out: its steps would be cases that show nothing. */
-export const relayPass = (relay: Sweeping, table: Table): Pass => ({
+export const relayPass = (relay: SweepingRelay, table: Table): Pass => ({
   name: 'relay',
   everyMs: 60_000,
   run: async () => hasPendingRows(table) && relay.sweep({ signal: new AbortController().signal }),
 });
 
-const READS: ReadonlySet<string> = new Set(
+const READ_REQUESTS: ReadonlySet<string> = new Set(
   'get first look behind stream after counter bound pending blocked listFailures'.split(' '),
 );
 
 /** Requests of a store in memory, as steps of the process that makes them. */
 export const outboxNetwork =
-  (ground: Ground, prefix: string): Network =>
+  (runContext: RunContext, prefix: string): Network =>
   (request, send) => {
     const name = `${prefix}/${request.replaceAll(' ', '-')}`;
-    return storeCall(currentMachine(), name, READS.has(request) ? 'read' : 'write', ground, send);
+    return storeCall(currentMachine(), name, READ_REQUESTS.has(request) ? 'read' : 'write', runContext, send);
   };
 
 /** The rows of a run: each belongs to the message whose delivery has committed it, whichever process publishes it. */
-export function ownedTable({ world, observed }: Ground): Table {
+export function tableWithRowOwners({ world, observed }: RunContext): Table {
   const table = memoryTable();
   return {
     ...table,

@@ -4,7 +4,7 @@
  */
 import { deadLettering } from '../../../dead-letter/dead-lettering.ts';
 import type { MemoryTransaction } from '../../../dedup/inbox/memory.ts';
-import { refusedAs } from '../../../core/errors.ts';
+import { describedOptionError } from '../../../core/errors.ts';
 import { compose } from '../../../core/compose.ts';
 import type { Handler } from '../../../core/handler.ts';
 import type { Message } from '../../../core/message.ts';
@@ -34,14 +34,14 @@ export type SagaService = Readonly<{
 
 export const sagaStage = (): Stage<SagaService> => ({
   hasDocuments: true,
-  open(ground) {
-    const { world, observed, messages } = ground;
-    const inbox = openInbox(ground);
+  open(runContext) {
+    const { world, observed, messages } = runContext;
+    const inbox = openInbox(runContext);
     const instances = memorySagas(inbox.values, { clock: world.clock });
     const records = memoryStepRecords(inbox.values);
     for (const [index, { attributes }] of messages.entries()) {
       if (attributes[NAME.saga] === undefined)
-        throw refusedAs(
+        throw describedOptionError(
           `messages[${index}]`,
           'not a saga message',
           'a message from saga.start(id, data, { topic })',
@@ -51,28 +51,30 @@ export const sagaStage = (): Stage<SagaService> => ({
     }
     return {
       start(machine, publisher, service) {
-        const { sagas, steps, outside } = checked(service);
+        const { sagas, steps, outside } = validateService(service);
         const { around, relay } = inbox.start(machine, publisher);
         const replyTo = [TOPIC];
         const orchestrate = around(orchestrator(instances, sagas, { topic: TOPIC }));
-        const write = around(participant(records, { replyTo, steps }));
-        const faulty = storeSteps(machine, records, 'steps', { change: 'write' }, ground);
-        const call = compose(outsideParticipant(faulty, { replyTo, steps: outside }), [
-          deadLettering(publisher, DEAD_LETTER_TOPIC),
-          publishing(publisher),
-        ]);
+        const localParticipant = around(participant(records, { replyTo, steps }));
+        const recordsWithFaults = storeSteps(machine, records, 'steps', { change: 'write' }, runContext);
+        const externalParticipant = compose(
+          outsideParticipant(recordsWithFaults, { replyTo, steps: outside }),
+          [deadLettering(publisher, DEAD_LETTER_TOPIC), publishing(publisher)],
+        );
         const route: Handler = (message, context) => {
           const { [NAME.replyTo]: asker, [NAME.sagaStep]: step = '' } = message.attributes;
           world.say(`▸ ${titleOf(message)}`);
           if (asker === undefined) return orchestrate(message, context);
-          return (Object.hasOwn(outside, step) ? call : write)(message, context);
+          return (Object.hasOwn(outside, step) ? externalParticipant : localParticipant)(message, context);
         };
         return { deliver: deliverTo(route, machine), passes: [relay] };
       },
       routes: ({ attributes }) => attributes[NAME.sagaAction] !== undefined,
       hasWork: () => inbox.hasWork() || !instances.instances().every(isEnded),
       documents: () =>
-        Object.fromEntries(Object.entries(inbox.documents()).filter(([id]) => !OF_SAGAS.test(id))),
+        Object.fromEntries(
+          Object.entries(inbox.documents()).filter(([id]) => !SAGA_DOCUMENT_PATTERN.test(id)),
+        ),
       check() {
         for (const [index, { attributes }] of messages.entries()) {
           const { [NAME.saga]: saga, [NAME.sagaId]: id } = attributes;
@@ -85,9 +87,9 @@ export const sagaStage = (): Stage<SagaService> => ({
 });
 
 /** The documents of `memorySagas` and `memoryStepRecords`. */
-const OF_SAGAS = /^saga(?:-step)?\//;
+const SAGA_DOCUMENT_PATTERN = /^saga(?:-step)?\//;
 
-function checked(service: SagaService): Required<SagaService> {
+function validateService(service: SagaService): Required<SagaService> {
   checkOptions<SagaService>(
     service,
     { sagas: required(listOf(isObject)), steps: isObject, outside: isObject },
@@ -96,7 +98,7 @@ function checked(service: SagaService): Required<SagaService> {
   const { sagas, steps = {}, outside = {} } = service;
   for (const { name } of sagas.flatMap(({ plan }) => plan)) {
     if (Object.hasOwn(steps, name) === Object.hasOwn(outside, name))
-      throw refusedAs(
+      throw describedOptionError(
         `The participant of step ${name}`,
         'missing or given twice',
         'exactly one entry, in either steps or outside',

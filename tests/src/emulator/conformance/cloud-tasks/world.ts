@@ -10,7 +10,7 @@ import { startCloudTasks, type CloudTasksOptions } from '../../../../../emulator
 import { cloudTasksDefinition } from '../../../../../emulator/src/edge/protos.ts';
 import { identity, type Identity } from '../../../../../emulator/src/identity.ts';
 import { movableClock } from '../../../../../emulator/src/movable-clock.ts';
-import { quiet } from '../../../../../emulator/src/quiet.ts';
+import { waitUntilIdle } from '../../../../../emulator/src/quiet.ts';
 import type { World } from '../case.ts';
 import { startTarget, type Target } from './target.ts';
 
@@ -49,7 +49,7 @@ let definition: ReturnType<typeof cloudTasksDefinition> | undefined;
 export async function tasksWorld(settings: Partial<CloudTasksOptions> = {}): Promise<TasksWorld> {
   // Otherwise the client looks for Google's metadata server first.
   process.env['METADATA_SERVER_DETECTION'] = 'none';
-  const clock = movableClock(() => quiet(busy), { now: () => START_MS, after: () => () => {} });
+  const clock = movableClock(() => waitUntilIdle(busy), { now: () => START_MS, after: () => () => {} });
   clock.freeze();
   const target = await startTarget(clock.now);
   const signer = identity(clock);
