@@ -16,7 +16,7 @@ import { exploreBench } from './explore/explore.ts';
 import { inOrderBench } from './in-order/in-order.ts';
 import { jobsBench, pgBossBench } from './jobs/jobs.ts';
 import { jobsSoak } from './jobs/soak.ts';
-import { later } from './later/later.ts';
+import { later } from './later/delay-benchmark.ts';
 import { memory } from './memory/memory.ts';
 import { onceFirestore } from './once-firestore/once-firestore.ts';
 import { oncePostgres } from './once-postgres/once-postgres.ts';

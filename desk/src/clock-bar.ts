@@ -1,7 +1,7 @@
 /** The local stack's clock and the buttons that move it, shown above every page. */
 import { html } from 'hono/html';
 import type { Html } from './html.ts';
-import { formatDuration, formatUtc } from './show.ts';
+import { formatDuration, formatUtc } from './format.ts';
 
 export type StackTime = Readonly<{ nowMs: number; isFrozen: boolean }>;
 

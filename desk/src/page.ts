@@ -7,7 +7,7 @@ import type { Attention } from 'pubsub-guarantees/internal/attention';
 import { clockBar, type StackTime } from './clock-bar.ts';
 import type { Html } from './html.ts';
 import { drawMenu } from './menu.ts';
-import { formatUtc, escapeInvisible } from './show.ts';
+import { formatUtc, escapeInvisible } from './format.ts';
 
 export { pathOf } from './menu.ts';
 

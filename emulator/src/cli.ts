@@ -5,8 +5,8 @@
  */
 import { createRequire } from 'node:module';
 import { rmSync } from 'node:fs';
-import { PlanError } from './faults/checked.ts';
-import { SeedError } from './seed/named.ts';
+import { PlanError } from './faults/validators.ts';
+import { SeedError } from './seed/seed-parts.ts';
 import { type CommandLine, readCommandLine } from './stack/command-line.ts';
 import { assertWritable, environmentOf, exportLines, writeFileAtomically } from './stack/environment.ts';
 import { explainBusyPort, runInForeground, type StartedStack } from './stack/foreground.ts';
@@ -14,7 +14,7 @@ import { summary } from './stack/help.ts';
 import { terminalLine } from './stack/log-line.ts';
 import { resolveUserPath } from './stack/input-files.ts';
 import { asOption, OptionError } from './stack/option.ts';
-import { plannedAddresses } from './stack/planned.ts';
+import { plannedAddresses } from './stack/planned-addresses.ts';
 import { StateError } from './stack/saved-stack.ts';
 import { UnsupportedError } from './stack/services.ts';
 import { startStack } from './stack/stack.ts';

@@ -1,5 +1,5 @@
 /** The local stack's API for tests. Start a single emulator, all three on one clock, or the whole toolkit. */
-export type { TaskLook, TasksLook } from './cloud-tasks/look.ts';
+export type { TaskLook, TasksLook } from './cloud-tasks/inspector.ts';
 export { type CloudTasksOptions, type RunningCloudTasks, startCloudTasks } from './cloud-tasks/index.ts';
 export { type Cancel, type Clock, systemClock } from './clock.ts';
 export {
@@ -15,7 +15,7 @@ export {
   type Rule as FaultRule,
 } from './faults/index.ts';
 export { type FirestoreOptions, type RunningFirestore, startFirestore } from './firestore/index.ts';
-export type { CollectionLook, DocumentLook, FirestoreLook } from './firestore/look.ts';
+export type { CollectionLook, DocumentLook, FirestoreLook } from './firestore/inspector.ts';
 export { freePort, freePorts } from './free-ports.ts';
 export type { RunningServer } from './edge/grpc-server.ts';
 export {
@@ -26,19 +26,19 @@ export {
   startPostgres,
   unprivileged,
 } from './postgres/postgres-server.ts';
-export type { PubsubLook, SubscriptionLook, TopicLook } from './pubsub/look.ts';
-export type { Waiting } from './pubsub/waiting.ts';
-export type { Ended } from './pubsub/recent.ts';
+export type { PubsubLook, SubscriptionLook, TopicLook } from './pubsub/inspector.ts';
+export type { Waiting } from './pubsub/waiting-message.ts';
+export type { Ended } from './pubsub/recent-deliveries.ts';
 export { type PubsubOptions, type RunningPubsub, startPubsub } from './pubsub/index.ts';
-export { SeedError } from './seed/named.ts';
+export { SeedError } from './seed/seed-parts.ts';
 export { type Seed, type SeedDescription, seedFrom } from './seed/seed.ts';
 export { parseSeed } from './seed/seed-file.ts';
-export { childrensCpuMillisecondsDuring, turnsDuring } from './spent.ts';
+export { childrensCpuMillisecondsDuring, turnsDuring } from './cpu-time.ts';
 export { PROGRAM_PRELOAD } from './stack/child.ts';
 export type { Desk, DeskPorts, OpenDesk } from './stack/desk.ts';
-export type { Looks } from './stack/looks.ts';
+export type { Looks } from './stack/inspectors.ts';
 export { environmentOf } from './stack/environment.ts';
-export type { LoggedLine } from './stack/log-book.ts';
+export type { LoggedLine } from './stack/log-buffer.ts';
 export { onOrphaned } from './stack/orphan.ts';
 export type { SavedStack } from './stack/saved-stack.ts';
 export { type Service, UnsupportedError } from './stack/services.ts';

@@ -4,7 +4,7 @@ import { startCloudTasks } from './cloud-tasks/index.ts';
 import { startFirestore } from './firestore/index.ts';
 import { manualClock } from './manual-clock.ts';
 import { startPubsub } from './pubsub/index.ts';
-import { cpuMillisecondsDuring } from './spent.ts';
+import { cpuMillisecondsDuring } from './cpu-time.ts';
 import { runAtOnce } from './steps.ts';
 
 const COUNT = 1_000;

@@ -8,7 +8,7 @@ import { keepDeadLetters, parseDescription, sweepPlans } from 'pubsub-guarantees
 import { openDesk } from 'pubsub-guarantees/desk/firestore';
 import { type Environment, maxBytesInFlight, required } from 'pubsub-guarantees/internal/environment';
 import { bytesInFlight, httpEndpoint, type HttpResponse } from 'pubsub-guarantees/receive';
-import { handleBodyRequest, handleSweepRequest, type Instance, STOPPING_RESPONSE } from './answers.ts';
+import { handleBodyRequest, handleSweepRequest, type Instance, STOPPING_RESPONSE } from './responses.ts';
 import { listenerFor } from './requests.ts';
 
 /** A sweep must release its plans before the next sweep starts a minute later. */

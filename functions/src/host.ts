@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { ConfigError } from 'pubsub-guarantees/internal';
 import { MAX_HEADER_BYTES } from './requests.ts';
 import { serve } from './serve.ts';
-import { type Stopping, stopOnSignal } from './stopping.ts';
+import { type Stopping, stopOnSignal } from './shutdown.ts';
 
 const repeatableOption = { type: 'string', multiple: true } as const;
 const { values } = parseArgs({ options: { target: repeatableOption, port: repeatableOption } });

@@ -4,7 +4,7 @@ import { http } from '@google-cloud/functions-framework';
 import { ConfigError, jsonLog } from 'pubsub-guarantees/internal';
 import { raiseHeaderLimit, takeRequests } from './requests.ts';
 import { serve } from './serve.ts';
-import { stopOnSignal } from './stopping.ts';
+import { stopOnSignal } from './shutdown.ts';
 
 const MIDDLEWARE_WARNING =
   'Requests are passing through the Functions Framework middleware, which may reject unwrapped pushes. Set PORT to the port that the framework listens on.';

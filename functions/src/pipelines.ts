@@ -14,7 +14,7 @@ const ASSEMBLERS: Readonly<Record<Config['name'], () => Promise<Assemble>>> = {
   dedup: async () => (await import('./pipelines/dedup.ts')).dedupPipeline,
   delay: async () => (await import('./pipelines/delay.ts')).delayPipeline,
   fifo: async () => (await import('./pipelines/fifo.ts')).fifoPipeline,
-  pipeline: async () => (await import('./pipelines/whole.ts')).combinedPipeline,
+  pipeline: async () => (await import('./pipelines/combined.ts')).combinedPipeline,
   saga: async () => (await import('./pipelines/saga.ts')).sagaPipeline,
 };
 

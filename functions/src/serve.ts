@@ -2,7 +2,7 @@
  * Serves one function as an HTTP request listener. It parses the body itself, because the Functions Framework's
  * CloudEvent conversion drops the ordering key, the subscription, the delivery attempt and messages without data.
  *
- * After a crash, Pub/Sub redelivers the unacknowledged messages. stopping.ts handles graceful shutdown.
+ * After a crash, Pub/Sub redelivers the unacknowledged messages. shutdown.ts handles graceful shutdown.
  */
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { type Clock, jsonLog, type Log, systemClock } from 'pubsub-guarantees/internal';
@@ -16,7 +16,7 @@ import {
   type Endpoint,
   type Instance,
   STOPPING_RESPONSE,
-} from './answers.ts';
+} from './responses.ts';
 import { connect } from './clients.ts';
 import { type Config, readConfig } from './config.ts';
 import { deprecationWarnings } from './order-config.ts';

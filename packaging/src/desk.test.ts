@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { DESK } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { started } from './started.ts';
+import { started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 

@@ -10,7 +10,7 @@ import { DEPLOYABLES } from './deployables.ts';
 import { push, startServers } from './local-servers.ts';
 import { noRegistry } from './npm/published.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { started } from './started.ts';
+import { started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const run = promisify(execFile);

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { DEPLOYABLES } from './deployables.ts';
 import { deployedFiles, writePackage } from './package.ts';
 import { DEFINITIONS_FILE, packDefinitions } from '../../emulator/src/commands/package/saga-definitions.ts';
-import { type Started, started } from './started.ts';
+import { type Started, started } from './start-packaged.ts';
 import { type Servers, push, startServers } from './local-servers.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');

@@ -13,7 +13,7 @@ import { gate } from './gate.ts';
 import { inFlight } from './in-flight.ts';
 import { push, type Servers, startServers } from './local-servers.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { started } from './started.ts';
+import { started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 /** Fits three of the 1.6 MB bodies below, but not four. */

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { DEPLOYABLES } from './deployables.ts';
 import { push, startServers } from './local-servers.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { type Started, started } from './started.ts';
+import { type Started, started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 

@@ -13,7 +13,7 @@ import { type Gate, gate } from './gate.ts';
 import { inFlight } from './in-flight.ts';
 import { push, type Servers, startServers } from './local-servers.ts';
 import { deployedFiles, writePackage } from './package.ts';
-import { type Started, started } from './started.ts';
+import { type Started, started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 const AT_ONCE = 5;

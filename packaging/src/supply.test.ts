@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { DEPLOYABLES } from './deployables.ts';
 import { push, type Servers, startServers } from './local-servers.ts';
 import { deployedFiles, type PackagedDeployable, writePackage } from './package.ts';
-import { started } from './started.ts';
+import { started } from './start-packaged.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 let out: string;

@@ -13,7 +13,7 @@ import { warnOfChange } from './core/lenient-json.ts';
 import type { Message } from './core/message.ts';
 import type { Check } from './core/options.ts';
 import type { Outcome } from './core/outcome.ts';
-import { propertyOf } from './core/shown-value.ts';
+import { propertyOf } from './core/format-value.ts';
 
 /** The part of Standard Schema version 1 that the library uses. `Body` is the schema's output type. */
 export type BodySchema<Body> = Readonly<{

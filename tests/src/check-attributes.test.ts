@@ -8,7 +8,7 @@ import type { Message } from '#shared/core/message.ts';
 import { ack, type Outcome } from '#shared/core/outcome.ts';
 import { registerSdk } from './telemetry/sdk.ts';
 import { virtualClock } from '#shared/testing/index.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 function world(options: Partial<CheckAttributesOptions> = {}) {
   const clock = virtualClock();

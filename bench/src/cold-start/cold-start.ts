@@ -18,7 +18,7 @@ import { startCloudTasks, startFirestore, startPubsub, systemClock } from 'pubsu
 import { median } from '../median.ts';
 import { startRedis } from '../servers/redis.ts';
 import { type Case, cases, LOCATION, pushBody, QUEUE, taskBody, TOPICS } from './cases.ts';
-import { firstAnswer, type Server, type Start } from './first-answer.ts';
+import { firstAnswer, type Server, type Start } from './first-response.ts';
 
 const ROUNDS = 7;
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

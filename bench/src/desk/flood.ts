@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { type Rig, startFunction, startRig } from './rig.ts';
+import { type Rig, startFunction, startRig } from './setup.ts';
 
 type Groups = Readonly<{ groups: readonly Readonly<{ group: string; count: number }>[] }>;
 const CAUSES = ['no customer', 'no price for article', 'no customer', 'timeout of order'];

@@ -10,7 +10,7 @@
 import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, until } from 'pubsub-guarantees-emulator';
-import { type Rig, startFunction, startRig } from './rig.ts';
+import { type Rig, startFunction, startRig } from './setup.ts';
 
 /** Slow deliveries occur in bursts, so a stable p95 needs many periods. */
 const ROUNDS = 8;

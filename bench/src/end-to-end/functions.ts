@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { seedFrom, type Stack, startStack, until } from 'pubsub-guarantees-emulator';
 import { type Started, started } from 'pubsub-guarantees-packaging/started';
 import { QUEUE } from '../cold-start/cases.ts';
-import { cpuMs } from '../cold-start/first-answer.ts';
+import { cpuMs } from '../cold-start/first-response.ts';
 import { startRedis } from '../servers/redis.ts';
 
 export type Run = Readonly<{

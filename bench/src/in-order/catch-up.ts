@@ -7,7 +7,7 @@ import type { StreamStore } from 'pubsub-guarantees/order';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import type { RunningServers } from '../servers/start.ts';
 import { heldStream, refOf } from './held-stream.ts';
-import { connect } from './world.ts';
+import { connect } from './clients.ts';
 
 export type CatchUp = Readonly<{ held: number; elapsedMs: number; perMessageMs: number; peakMb: number }>;
 

@@ -6,8 +6,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ack, compose, type Middleware, TransientError } from 'pubsub-guarantees';
 import { pulled, type Receiving } from './receiving.ts';
 import { waitingStream } from './stream.ts';
-import type { Way } from './ways.ts';
-import type { World } from './world.ts';
+import type { Way } from './strategies.ts';
+import type { World } from './clients.ts';
 
 export type Consumed = Readonly<{
   /** From the first delivery at the endpoint to the end of the last handler. */

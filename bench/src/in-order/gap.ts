@@ -8,7 +8,7 @@ import { deliver } from 'pubsub-guarantees/receive';
 import { firestoreStreams } from 'pubsub-guarantees/order/firestore';
 import { heldStream, messageOf } from './held-stream.ts';
 import { CONSUMER } from './receiving.ts';
-import type { World } from './world.ts';
+import type { World } from './clients.ts';
 
 export type Closing = Readonly<{ waiting: number; p50: number; p99: number; perMessageMs: number }>;
 

@@ -7,7 +7,7 @@ import { gaps } from './in-order.ts';
 import { limits } from '../limits.ts';
 import { inTurn, shuffled } from './stream.ts';
 import { mostOfNative, throughput } from './throughput.ts';
-import { connect } from './world.ts';
+import { connect } from './clients.ts';
 
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 const SMALL = {

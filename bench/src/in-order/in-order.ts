@@ -11,7 +11,7 @@ import { catchUp } from './catch-up.ts';
 import { closings } from './gap.ts';
 import { type Limits, limits } from '../limits.ts';
 import { type Sizes, throughput } from './throughput.ts';
-import { connect, type World } from './world.ts';
+import { connect, type World } from './clients.ts';
 
 type Print = (line: string) => void;
 

@@ -1,7 +1,7 @@
 /** Generates the send order of one key's messages, and creates a subscription with them as its backlog. */
 import { randomUUID } from 'node:crypto';
 import type { Subscription } from '@google-cloud/pubsub';
-import type { World } from './world.ts';
+import type { World } from './clients.ts';
 
 /** The number of messages per publish batch. Each batch is awaited, so the backlog keeps the send order. */
 const CHUNK = 200;

@@ -7,8 +7,8 @@ import { consume, type Consumed, type ConsumeOptions, OutOfOrder } from './consu
 import type { Limits } from '../limits.ts';
 import { pushed } from './receiving.ts';
 import { inTurn, shuffled } from './stream.ts';
-import { article, native, ours, type Way } from './ways.ts';
-import type { World } from './world.ts';
+import { article, native, ours, type Way } from './strategies.ts';
+import type { World } from './clients.ts';
 
 type Print = (line: string) => void;
 

@@ -5,7 +5,7 @@
  */
 import { limits } from '../limits.ts';
 import { enqueues } from './enqueues.ts';
-import { openGround, type Print } from './ground.ts';
+import { openGround, type Print } from './postgres-setup.ts';
 import { oldSnapshot } from './old-snapshot.ts';
 import { comparePgBoss } from './pg-boss.ts';
 import { rareRole } from './rare-role.ts';

@@ -5,7 +5,7 @@
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
-import { empty, fill, type Ground, type Print, rounded, type Store, timed } from './ground.ts';
+import { empty, fill, type Ground, type Print, rounded, type Store, timed } from './postgres-setup.ts';
 
 const ROUNDS = 5;
 const CLAIMS = 100;

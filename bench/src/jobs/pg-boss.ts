@@ -6,7 +6,7 @@
 import { PgBoss } from 'pg-boss';
 import { postgresJobs } from 'pubsub-guarantees/jobs/postgres';
 import type { Limits } from '../limits.ts';
-import { type Ground, type Print, rounded } from './ground.ts';
+import { type Ground, type Print, rounded } from './postgres-setup.ts';
 import { compared, drain, ours, SCHEMA, type Side, type Spent } from './throughput.ts';
 
 const JOBS_IN_HAND = 200;

@@ -4,7 +4,7 @@
  */
 import type pg from 'pg';
 import { median } from '../median.ts';
-import { fill, type Ground, type Print, rounded, timed } from './ground.ts';
+import { fill, type Ground, type Print, rounded, timed } from './postgres-setup.ts';
 import { CLAIM_TASK, indexTasks, makeTasks, TASK_INDEXES } from './task-table.ts';
 
 const SCHEMA = 'rare';

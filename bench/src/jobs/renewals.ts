@@ -2,7 +2,7 @@
  * Measures the share of lease renewals that are HOT updates, using the server's statistics. A HOT update changes no
  * index and needs no vacuum (https://www.postgresql.org/docs/current/storage-hot.html).
  */
-import { fill, type Ground, type Print, rounded } from './ground.ts';
+import { fill, type Ground, type Print, rounded } from './postgres-setup.ts';
 
 const SCHEMA = 'renewed';
 const WORKERS = 10;

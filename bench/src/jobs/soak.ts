@@ -6,7 +6,7 @@
 import { ack } from 'pubsub-guarantees';
 import { jobs, type NewJob, worker } from 'pubsub-guarantees/jobs';
 import { limits } from '../limits.ts';
-import { type Ground, openGround, type Print, type Store } from './ground.ts';
+import { type Ground, openGround, type Print, type Store } from './postgres-setup.ts';
 
 const DAY = 9_207;
 const DAY_MS = 120_000;

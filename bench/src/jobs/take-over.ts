@@ -4,7 +4,7 @@
  */
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
-import { type Ground, rounded, timed } from './ground.ts';
+import { type Ground, rounded, timed } from './postgres-setup.ts';
 
 /** These leases expire at different points in the worker's lease check, which runs about once a second. */
 const LEASES_MS = [200, 400, 600, 800, 1_000];

@@ -7,7 +7,7 @@ import { Logger, run, runMigrations, type RunnerOptions } from 'graphile-worker'
 import { ack } from 'pubsub-guarantees';
 import { worker } from 'pubsub-guarantees/jobs';
 import { median } from '../median.ts';
-import { empty, fill, type Ground, perSecond, type Print, rounded, type Store } from './ground.ts';
+import { empty, fill, type Ground, perSecond, type Print, rounded, type Store } from './postgres-setup.ts';
 import { CLAIM_TASK, indexTasks, makeTasks } from './task-table.ts';
 
 export type Spent = Readonly<{

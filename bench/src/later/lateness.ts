@@ -17,7 +17,7 @@ import type { ToolkitAddresses } from 'pubsub-guarantees-emulator';
 import { median, percentile } from '../median.ts';
 import { aContext, freshMessages, inLanes } from '../once-redis/messages.ts';
 import { arrivals, withinLimit } from './arrivals.ts';
-import { beside } from './beside.ts';
+import { beside } from './child-process.ts';
 
 type Print = (line: string) => void;
 type Client = ReturnType<typeof cloudTasksClient>;

@@ -8,7 +8,7 @@ import { delay } from 'pubsub-guarantees/delay';
 import { cloudTasksClient, cloudTasksQueue } from 'pubsub-guarantees/tasks/cloud-tasks';
 import { aContext, freshMessages, inLanes } from '../once-redis/messages.ts';
 import { medianPace, type Pace, round, type Side } from '../once-redis/throughput.ts';
-import { beside } from './beside.ts';
+import { beside } from './child-process.ts';
 
 type Print = (line: string) => void;
 type Client = ReturnType<typeof cloudTasksClient>;

@@ -23,7 +23,7 @@ import {
 } from 'pubsub-guarantees-emulator';
 import { LOCATION, QUEUE, TOPICS } from '../cold-start/cases.ts';
 import { largeTask, pushOf } from './bodies.ts';
-import { limited } from './limited.ts';
+import { limited } from './memory-limited-process.ts';
 import { allAnswered } from './send.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -3,7 +3,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { median } from '../median.ts';
-import { type Delivery, messageOf, type Way } from './ways.ts';
+import { type Delivery, messageOf, type Way } from './strategies.ts';
 
 export type Burst = Readonly<{ ids: number; firstMs: number; medianMs: number; fastestMs: number }>;
 

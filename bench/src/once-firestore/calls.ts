@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { DUPLICATES, once } from './burst.ts';
 import { countingLog, withClient } from './clients.ts';
 import { relayTo } from './relay.ts';
-import { claimed, getThenSet, messageOf, type Way } from './ways.ts';
+import { claimed, getThenSet, messageOf, type Way } from './strategies.ts';
 
 const MESSAGES = 50;
 

@@ -12,7 +12,7 @@ import { countCalls } from './calls.ts';
 import { countingLog, withClient } from './clients.ts';
 import { relayTo } from './relay.ts';
 import { inTurn, type Pair, type Single } from './single.ts';
-import { claimed, getThenSet } from './ways.ts';
+import { claimed, getThenSet } from './strategies.ts';
 
 const ROUNDS = 5;
 const MESSAGES = 100;

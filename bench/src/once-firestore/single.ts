@@ -1,7 +1,7 @@
 /** Measures the latency of a delivery without concurrent load, alternating between the two strategies. */
 import { randomUUID } from 'node:crypto';
 import { median } from '../median.ts';
-import { messageOf, type Way } from './ways.ts';
+import { messageOf, type Way } from './strategies.ts';
 
 /** Medians, in milliseconds. */
 export type Single = Readonly<{ beforeMs: number; wholeMs: number; duplicateMs: number }>;

@@ -6,7 +6,7 @@ import type pg from 'pg';
 import { ack, compose, type Handler, type Middleware } from 'pubsub-guarantees';
 import { dedup } from 'pubsub-guarantees/dedup';
 import { migrateClaims, postgresClaims } from 'pubsub-guarantees/dedup/postgres';
-import { openGround, type Print, rounded, timed } from '../jobs/ground.ts';
+import { openGround, type Print, rounded, timed } from '../jobs/postgres-setup.ts';
 import { limits } from '../limits.ts';
 import { median } from '../median.ts';
 import { deliverAll, freshMessages } from '../once-redis/messages.ts';

@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { redisClaims } from 'pubsub-guarantees/dedup/redis';
 import { recordedCommands, sendRaw } from './commands.ts';
 import { deduplicating, deliverAll, freshMessages, inLanes, LANES } from './messages.ts';
-import { type Peer, startPeer } from './peer.ts';
+import { type Peer, startPeer } from './message-queue-toolkit.ts';
 import { medianPace, type Pace, round, type Side } from './throughput.ts';
 
 const ROUNDS = 5;

@@ -1,6 +1,6 @@
 /** Measures the Firestore cost of one key's messages under different arrival patterns. */
-import { type Operations, total } from './billed.ts';
-import type { Counted } from './counted.ts';
+import { type Operations, total } from './billed-operations.ts';
+import type { Counted } from './counting-client.ts';
 import { consumerOn, deliverAll, shuffled } from './streams.ts';
 
 export type Case = Readonly<{

@@ -4,7 +4,7 @@
  */
 import { median } from '../median.ts';
 import { type Cost, costOf } from './cases.ts';
-import type { Counted } from './counted.ts';
+import type { Counted } from './counting-client.ts';
 import { all, consumerOn, deliverAll, shuffled } from './streams.ts';
 
 export type Keys = Readonly<{ keys: number; messages: number; window: number; outstanding: number }>;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startFirestore, systemClock } from 'pubsub-guarantees-emulator';
 import { limits } from '../limits.ts';
-import { billed } from './billed.ts';
+import { billed } from './billed-operations.ts';
 import { costsAt } from './order-cost.ts';
 import { shuffled } from './streams.ts';
 

@@ -8,7 +8,7 @@
 import type { Limits } from '../limits.ts';
 import { onFirestores } from '../servers/firestores.ts';
 import { type Case, type Cost, cost, HEADINGS, shown } from './cases.ts';
-import { type Counted, counted } from './counted.ts';
+import { type Counted, counted } from './counting-client.ts';
 import { type Keys, manyKeys } from './keys.ts';
 
 type Print = (line: string) => void;

@@ -5,7 +5,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { relayTo } from '../once-firestore/relay.ts';
-import { added, billed, NONE } from './billed.ts';
+import { added, billed, NONE } from './billed-operations.ts';
 
 const [target = 0] = process.argv.slice(2).map(Number);
 let sum = NONE;

@@ -10,7 +10,7 @@ import { inTransaction, migrateOutbox, postgresOutbox } from 'pubsub-guarantees/
 import { postgresTail } from 'pubsub-guarantees/outbox/postgres-tail';
 import { pubsubClient, pubsubPublisher } from 'pubsub-guarantees/publish/pubsub';
 import { startPubsub, systemClock, until } from 'pubsub-guarantees-emulator';
-import { type Ground, openGround, type Print } from '../jobs/ground.ts';
+import { type Ground, openGround, type Print } from '../jobs/postgres-setup.ts';
 import { limits } from '../limits.ts';
 import { median, percentile } from '../median.ts';
 

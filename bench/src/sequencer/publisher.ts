@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { withClient } from '../once-firestore/clients.ts';
-import { WAYS, type WayName } from './ways.ts';
+import { WAYS, type WayName } from './strategies.ts';
 
 export type Reported = Readonly<{
   numbers: readonly number[];

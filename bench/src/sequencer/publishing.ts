@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Reported } from './publisher.ts';
-import type { WayName } from './ways.ts';
+import type { WayName } from './strategies.ts';
 
 export type Publishing = Readonly<{
   port: number;

@@ -10,7 +10,7 @@ import type { Limits } from '../limits.ts';
 import { median } from '../median.ts';
 import { onFirestores } from '../servers/firestores.ts';
 import { type Published, publishing } from './publishing.ts';
-import type { WayName } from './ways.ts';
+import type { WayName } from './strategies.ts';
 
 type Print = (line: string) => void;
 

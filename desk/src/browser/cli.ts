@@ -11,7 +11,7 @@ import { startToolkit } from 'pubsub-guarantees-emulator';
 import { DISPLAYS, problemsOf, useDisplay } from './accessibility.ts';
 import { chromiumPath, openChromium } from './chromium.ts';
 import { setScene } from './scene.ts';
-import { addTroubles } from './troubles.ts';
+import { addTroubles } from './sample-failures.ts';
 
 const IN_MANUAL = new Set(['overview', 'dead-letters-show', 'lookup', 'sagas-show', 'stack-publish']);
 

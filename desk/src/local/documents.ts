@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { DeskPorts, DocumentLook } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, formatUtc, valueText } from '../show.ts';
+import { idOf, formatUtc, valueText } from '../format.ts';
 
 const PAGE_SIZE = 50;
 

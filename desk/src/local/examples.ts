@@ -1,7 +1,7 @@
 /** Example messages for the publish form: one per guarantee that the running stack uses, on that stack's own topics. */
 import { randomUUID } from 'node:crypto';
 import type { DescribedFunction } from 'pubsub-guarantees/desk';
-import { idOf } from '../show.ts';
+import { idOf } from '../format.ts';
 
 export type Example = Readonly<{
   /** The value of `?example=`. */

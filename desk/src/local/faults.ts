@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { DeskPorts } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveRegion, table } from '../page.ts';
-import { idOf, formatUtc } from '../show.ts';
+import { idOf, formatUtc } from '../format.ts';
 
 const MAX_FAULTS = 50;
 

@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { DeskPorts, LoggedLine } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveRegion, table } from '../page.ts';
-import { formatUtc } from '../show.ts';
+import { formatUtc } from '../format.ts';
 
 const MAX_LINES = 200;
 

@@ -1,7 +1,7 @@
 /** Draws a message as a line in a table, or as a card that opens. */
 import { html } from 'hono/html';
 import type { Html } from '../html.ts';
-import { preview, formatSize } from '../show.ts';
+import { preview, formatSize } from '../format.ts';
 
 export type DisplayMessage = Readonly<{
   messageId: string;

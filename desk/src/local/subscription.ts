@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { Ended, SubscriptionLook } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { table } from '../page.ts';
-import { idOf, formatRelativeTime } from '../show.ts';
+import { idOf, formatRelativeTime } from '../format.ts';
 import { messageSummary } from './message-view.ts';
 
 export const subscriptionPath = (name: string): string => {

@@ -3,7 +3,7 @@ import { html } from 'hono/html';
 import type { DeskPorts, SubscriptionLook, Waiting } from 'pubsub-guarantees-emulator';
 import type { Html } from '../html.ts';
 import { liveSection, table } from '../page.ts';
-import { idOf, formatRelativeTime, formatUtc } from '../show.ts';
+import { idOf, formatRelativeTime, formatUtc } from '../format.ts';
 import { messageCard } from './message-view.ts';
 import { deliveriesTable, describeBacklog, EXTERNAL_PUBSUB, subscriptionPath } from './subscription.ts';
 

@@ -2,7 +2,7 @@
 import { html } from 'hono/html';
 import type { Block } from 'pubsub-guarantees/desk';
 import type { Html } from '../html.ts';
-import { formatDuration } from '../show.ts';
+import { formatDuration } from '../format.ts';
 
 type Charts = Extract<Block, { kind: 'charts' }>;
 

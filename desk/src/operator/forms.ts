@@ -11,7 +11,7 @@ import {
 import { labelOf } from 'pubsub-guarantees/internal/labels';
 import type { Html } from '../html.ts';
 import { pathOf } from '../page.ts';
-import { escapeInvisible } from '../show.ts';
+import { escapeInvisible } from '../format.ts';
 
 /** The current user. A page offers only the actions that this user may perform. */
 export type Reader = Readonly<{ may(call: Call): boolean; consumers: readonly string[] }>;

@@ -20,7 +20,7 @@ import { unary } from '../edge/unary.ts';
 import type { AppEngineLocator } from './attempt.ts';
 import { createHttpSender } from './http-sender.ts';
 import type { AttemptOutcome } from './outcome.ts';
-import { createTasksInspector, type TasksLook } from './look.ts';
+import { createTasksInspector, type TasksLook } from './inspector.ts';
 import { cloudTasksDefinition } from '../edge/protos.ts';
 import { withPermissionChecks } from './permissions.ts';
 import { findQueue, queueMethods } from './queue-methods.ts';

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startFixture, START_MS, until, type Fixture } from './fixture.ts';
 import { manualClock, type ManualClock } from '../manual-clock.ts';
-import { turnsDuring } from '../spent.ts';
+import { turnsDuring } from '../cpu-time.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -1,5 +1,5 @@
 /** Validates Cloud Tasks resource names, and rejects invalid ones with the real service's error messages. */
-import { invalidNameError, invalidParentError, invalidTaskIdError } from './words.ts';
+import { invalidNameError, invalidParentError, invalidTaskIdError } from './error-messages.ts';
 
 /** The allowed characters and lengths come from the API reference for Queue.name and Task.name. */
 const LOCATION = String.raw`projects/[A-Za-z0-9:.-]+/locations/[A-Za-z0-9-]+`;

@@ -5,7 +5,7 @@
 import { unimplemented } from '../edge/status.ts';
 import { parseDurationMs, durationOfMs, timestampOfMs, type QueueMessage, type Routing } from './messages.ts';
 import type { RetryConfig } from './retry.ts';
-import { aboveRangeError, belowRangeError } from './words.ts';
+import { aboveRangeError, belowRangeError } from './error-messages.ts';
 
 type RateLimits = Readonly<{
   maxDispatchesPerSecond: number;

@@ -13,7 +13,7 @@ import { queueFilter } from './queue-filter.ts';
 import { applyUpdateMask } from './queue-update.ts';
 import type { Queue } from './queue.ts';
 import type { RememberedNames } from './remembered-names.ts';
-import { outsideParentError } from './words.ts';
+import { outsideParentError } from './error-messages.ts';
 
 /** Maximum page size (API reference, ListQueuesRequest.page_size). */
 const MAX_PAGE_SIZE = 9800;

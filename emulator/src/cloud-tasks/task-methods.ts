@@ -15,7 +15,7 @@ import type {
   NameAndViewRequest,
 } from './messages.ts';
 import { parseTaskName } from './names.ts';
-import { taskTooLargeError } from './words.ts';
+import { taskTooLargeError } from './error-messages.ts';
 import { pageOf } from './paging.ts';
 import { findQueue } from './queue-methods.ts';
 import type { Queue } from './queue.ts';

@@ -13,7 +13,7 @@ import {
   type TaskMessage,
 } from './messages.ts';
 import { lastSegment, projectOf } from './names.ts';
-import { invalidDeadlineError, scheduleTooFarError } from './words.ts';
+import { invalidDeadlineError, scheduleTooFarError } from './error-messages.ts';
 import { parseTarget, type AppEngineTarget, type Target, type TargetRules } from './target.ts';
 
 export type AttemptRecord = {

@@ -5,7 +5,7 @@ import type { ConfigFile } from '../model/index.js';
 import { CONFIG_FILE, type Config, type Problem, withDefaults } from './config.ts';
 import { type LineProblem, portabilityProblems } from './portable-yaml.ts';
 import { ruleProblems } from './rules.ts';
-import { schemaProblems } from './shape.ts';
+import { schemaProblems } from './validate-schema.ts';
 import { wiringProblems } from './wiring.ts';
 
 const MAX_BYTES = 64 * 1_024;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../clock.ts';
 import type { Caller } from './caller.ts';
-import { PlanError } from './checked.ts';
+import { PlanError } from './validators.ts';
 import { ruleFires, wildcardMatcher } from './decide.ts';
 import { methodsOf } from './methods.ts';
 import { rpcSupportsAction, parsePlan } from './parse-plan.ts';

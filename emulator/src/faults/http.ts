@@ -8,7 +8,7 @@
  */
 import type { RestResponse } from '../edge/rest-error.ts';
 import { decodeText, parseJsonDocument } from '../input/index.js';
-import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './checked.ts';
+import { expectOneOf, rejectUnknownFields, PlanError, expectInteger } from './validators.ts';
 import type { Faults } from './faults.ts';
 import { parseRestart } from './parse-plan.ts';
 import { SERVICES } from './plan.ts';

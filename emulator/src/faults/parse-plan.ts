@@ -13,7 +13,7 @@ import {
   planError,
   text,
   expectInteger,
-} from './checked.ts';
+} from './validators.ts';
 import { actionsOf, fieldsOf, isRpc, type Method, methodsOf } from './methods.ts';
 import {
   type Action,

@@ -9,7 +9,7 @@ import type { Cancel, Clock } from '../clock.ts';
 import type { GrpcServer } from '../edge/grpc-server.ts';
 import { toPlain } from '../large-json.ts';
 import { runAtOnce, type Steps } from '../steps.ts';
-import { PlanError } from './checked.ts';
+import { PlanError } from './validators.ts';
 import type { FaultTarget, Faults } from './faults.ts';
 import type { RestartSpec, Service } from './plan.ts';
 

@@ -4,7 +4,7 @@
  * those indexes itself.
  */
 import type { Index, IndexField, VectorIndex } from './index-definitions.ts';
-import type { IndexPlan } from './index-needs.ts';
+import type { IndexPlan } from './index-plans.ts';
 
 export type WireExplain = Readonly<{ analyze: boolean }> | null | undefined;
 

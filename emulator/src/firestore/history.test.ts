@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { status } from '@grpc/grpc-js';
-import { cpuMillisecondsDuring } from '../spent.ts';
+import { cpuMillisecondsDuring } from '../cpu-time.ts';
 import type { Change, Doc } from './doc.ts';
 import { documents } from './documents.ts';
 import { type History, createHistory } from './history.ts';

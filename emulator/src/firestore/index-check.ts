@@ -8,7 +8,7 @@ import { shellWord } from '../input/index.js';
 import type { FieldPath } from './field-path.ts';
 import type { WireFilter } from './filters.ts';
 import type { IndexDefinitions, VectorIndex } from './index-definitions.ts';
-import { type IndexPlan, indexPlans } from './index-needs.ts';
+import { type IndexPlan, indexPlans } from './index-plans.ts';
 import type { Query } from './query.ts';
 
 export type IndexOptions = Readonly<{

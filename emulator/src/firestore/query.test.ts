@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { FieldPath, Filter, type Firestore, GeoPoint, type Query, Timestamp } from '@google-cloud/firestore';
-import { cpuMillisecondsDuring } from '../spent.ts';
+import { cpuMillisecondsDuring } from '../cpu-time.ts';
 import { type TestBed, testBed } from './testing.ts';
 
 const ids = async (query: Query): Promise<string[]> => (await query.get()).docs.map((doc) => doc.id);

@@ -15,7 +15,7 @@ import {
 import { StatusError, toStatus, unimplemented } from '../edge/status.ts';
 import { unary } from '../edge/unary.ts';
 import type { CallAdmission } from '../steps.ts';
-import type { AbandonedTransactionTracker, TrackedCall } from './abandoned.ts';
+import type { AbandonedTransactionTracker, TrackedCall } from './abandoned-transactions.ts';
 import { batchWrite, beginTransaction, commit, rollback } from './commits.ts';
 import type { Database } from './database.ts';
 import { createDocument, deleteDocument, updateDocument } from './document-writes.ts';

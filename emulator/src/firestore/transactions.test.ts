@@ -6,7 +6,7 @@ import {
   type Firestore,
   type Transaction,
 } from '@google-cloud/firestore';
-import { turnsDuring } from '../spent.ts';
+import { turnsDuring } from '../cpu-time.ts';
 import { until } from '../until.ts';
 import { type TestBed, testBed } from './testing.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { freePort } from '../free-ports.ts';
-import { turnsDuring } from '../spent.ts';
+import { turnsDuring } from '../cpu-time.ts';
 import { launch, type LaunchOptions, PortInUseError } from './launch.ts';
 import { LISTENS, standIn, untilGone } from './testing.ts';
 

@@ -3,11 +3,11 @@
  * proves nothing: if the port is taken, the Pub/Sub emulator keeps running and the other process responds.
  *
  * Its output is always drained, because a full pipe would block it. No process remains after a failed start (see
- * tied.ts).
+ * spawn-tied.ts).
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
-import { spawnTied } from './tied.ts';
+import { spawnTied } from './spawn-tied.ts';
 
 export type LaunchOptions = Readonly<{
   title: string;

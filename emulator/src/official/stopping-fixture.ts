@@ -7,7 +7,7 @@ import { freePort } from '../free-ports.ts';
 import { onOrphaned } from '../stack/orphan.ts';
 import { launch } from './launch.ts';
 import { startOfficialPubsub } from './start.ts';
-import { supportsParentDeathSignal } from './tied.ts';
+import { supportsParentDeathSignal } from './spawn-tied.ts';
 import { LISTENS, standIn } from './testing.ts';
 
 const [how, what, ties] = process.argv.slice(2);

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startDatabase } from './jobs-database.ts';
 import { postgresBinaries } from './postgres-server.ts';
-import { acceptsQueries } from './start-up.ts';
+import { acceptsQueries } from './accepts-queries.ts';
 
 const COMMAND = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
 const MODULE = new URL('./jobs-database.ts', import.meta.url).href;

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { freePort } from '../free-ports.ts';
-import { type PostgresAddress, acceptsQueries } from './start-up.ts';
+import { type PostgresAddress, acceptsQueries } from './accepts-queries.ts';
 
 export type PostgresBinaries = Readonly<{ name: string; folder: string }>;
 

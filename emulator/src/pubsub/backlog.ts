@@ -11,7 +11,7 @@
  */
 import { createAlarm, type Alarm, type Deadlines } from './deadlines.ts';
 import { linkedQueue, type LinkedQueue } from './linked-queue.ts';
-import type { StoredMessage } from './stored.ts';
+import type { StoredMessage } from './stored-messages.ts';
 import type { PubsubMessage } from './wire.ts';
 
 /** The delivery state of one message in one subscription. */

@@ -12,12 +12,12 @@ import { largeMap } from '../large-map.ts';
 import { backoffMs } from './backoff.ts';
 import type { Backlog, Entry, UnackedMessage, RedeliveryTime } from './backlog.ts';
 import { createAlarm, createDeadlines, type Deadlines } from './deadlines.ts';
-import type { BacklogFactory } from './disturbed-backlog.ts';
+import type { BacklogFactory } from './fault-injecting-backlog.ts';
 import type { Consumer, Lease, LeaseEnd } from './lease.ts';
-import type { Waiting } from './waiting.ts';
-import type { Ended } from './recent.ts';
-import { createLeaseGrace } from './patience.ts';
-import { createRetainedMessages, type StoredMessage } from './stored.ts';
+import type { Waiting } from './waiting-message.ts';
+import type { Ended } from './recent-deliveries.ts';
+import { createLeaseGrace } from './lease-grace.ts';
+import { createRetainedMessages, type StoredMessage } from './stored-messages.ts';
 import type { Subscription } from './wire.ts';
 
 export type Delivery = Readonly<{

@@ -16,7 +16,7 @@ import { StatusError } from '../edge/status.ts';
 import { guardCalls } from '../iam/guard.ts';
 import type { GetCaller, IamPorts } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
-import { createPubsubInspector, type PubsubLook } from './look.ts';
+import { createPubsubInspector, type PubsubLook } from './inspector.ts';
 import { dropsAck, skipDropAck } from './dropped-acks.ts';
 import { pubsubPermissionCheck } from './permissions.ts';
 import { policyMethods } from './policy-methods.ts';

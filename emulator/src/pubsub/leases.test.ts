@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
-import { cpuMillisecondsDuring } from '../spent.ts';
+import { cpuMillisecondsDuring } from '../cpu-time.ts';
 import { subscriptionName, testServer, text, texts, until } from './test-server.ts';
 
 const message = (content: string) => ({ data: Buffer.from(content) });

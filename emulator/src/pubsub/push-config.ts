@@ -1,7 +1,7 @@
 /** Validates and normalizes a push subscription's endpoint and message format. */
 import { urlToHttpOptions } from 'node:url';
 import { invalidArgument, unimplemented } from '../edge/status.ts';
-import { rejectUnsupportedFields } from './refuse.ts';
+import { rejectUnsupportedFields } from './unsupported-fields.ts';
 import type { PushConfig } from './wire.ts';
 
 /** The attribute that selects the envelope version. Both supported versions use the same format. */

@@ -15,10 +15,10 @@ import {
   setPush,
   type ActiveSubscription,
   type ActiveSubscriptionPorts,
-} from './held-subscription.ts';
+} from './active-subscription.ts';
 import { messageIds, type MessageIds } from './message-ids.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource, resourceNotFound } from './names.ts';
-import { recent as recentDeliveries, type RecentDeliveries } from './recent.ts';
+import { recent as recentDeliveries, type RecentDeliveries } from './recent-deliveries.ts';
 import { createSchemas, type Schema, type Schemas } from './schemas/schemas.ts';
 import { DELETED_REVISION, DELETED_SCHEMA } from './schemas/topic-schema.ts';
 import { createSnapshots, type Snapshots } from './snapshots.ts';
@@ -27,7 +27,7 @@ import {
   toStoredMessages,
   type RetainedMessages,
   type StoredMessage,
-} from './stored.ts';
+} from './stored-messages.ts';
 import { endCalls, detachedError, notPullableError, type SubscriptionState } from './subscription-state.ts';
 import {
   durationMs,

@@ -19,7 +19,7 @@ import { assertLabels } from './labels.ts';
 import { assertName, DELETED_TOPIC } from './names.ts';
 import { messageBytes } from './publish-limits.ts';
 import type { SavedSubscription } from './registry.ts';
-import type { StoredMessage } from './stored.ts';
+import type { StoredMessage } from './stored-messages.ts';
 import { stateReader } from './saved-shape.ts';
 import { assertSavedSchemaExists, parseSchema, type ParsedSchema } from './schemas/saved-schemas.ts';
 import { newSubscription } from './subscription-config.ts';

@@ -33,7 +33,7 @@ import { largeMap } from '../large-map.ts';
 import type { Entry } from './backlog.ts';
 import type { Registry } from './registry.ts';
 import { type ParsedPubsub, parsePubsub } from './saved-parse.ts';
-import type { StoredMessage } from './stored.ts';
+import type { StoredMessage } from './stored-messages.ts';
 import { milliseconds, timestampMs } from './wire.ts';
 
 export function capturePubsub(registry: Registry): object {

@@ -7,7 +7,7 @@ import { status } from '@grpc/grpc-js';
 import { invalidArgument, StatusError } from '../edge/status.ts';
 import { assertAttached } from './pull.ts';
 import type { Registry } from './registry.ts';
-import { mergeInPublishOrder } from './stored.ts';
+import { mergeInPublishOrder } from './stored-messages.ts';
 import type { Timestamp } from './wire.ts';
 
 export type SeekRequest = Readonly<{ subscription: string; time?: Timestamp | null; snapshot?: string }>;

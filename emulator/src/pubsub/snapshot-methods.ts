@@ -7,7 +7,7 @@ import { assertName, generatedName, projectOf, projectPrefix } from './names.ts'
 import { paginate } from './paging.ts';
 import { assertAttached } from './pull.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
+import { maskedFields, rejectUnsupportedFields } from './unsupported-fields.ts';
 import type { Registry } from './registry.ts';
 import { seek, type SeekRequest } from './seek.ts';
 import type { FieldMask, Paging, Snapshot } from './wire.ts';

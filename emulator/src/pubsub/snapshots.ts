@@ -5,7 +5,7 @@
 import { status } from '@grpc/grpc-js';
 import { StatusError } from '../edge/status.ts';
 import { alreadyExists, DELETED_TOPIC, throwMissingResource } from './names.ts';
-import type { StoredMessage } from './stored.ts';
+import type { StoredMessage } from './stored-messages.ts';
 import { timestamp, timestampMs, type Snapshot } from './wire.ts';
 
 /** google/pubsub/v1/pubsub.proto, Snapshot.expire_time. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { manualClock } from '../manual-clock.ts';
-import { cpuMillisecondsDuring, turnsDuring } from '../spent.ts';
+import { cpuMillisecondsDuring, turnsDuring } from '../cpu-time.ts';
 import {
   subscriptionName,
   testServer,

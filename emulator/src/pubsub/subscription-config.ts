@@ -8,7 +8,7 @@ import { assertLabels } from './labels.ts';
 import { assertName, generatedName, projectOf } from './names.ts';
 import { parsePushConfig } from './push-config.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
+import { maskedFields, rejectUnsupportedFields } from './unsupported-fields.ts';
 import {
   durationMs,
   seconds,

@@ -8,7 +8,7 @@ import { parseIngestion } from './ingestion.ts';
 import { assertLabels } from './labels.ts';
 import { assertName } from './names.ts';
 import { snakeCase } from '../edge/proto-json.ts';
-import { maskedFields, rejectUnsupportedFields } from './refuse.ts';
+import { maskedFields, rejectUnsupportedFields } from './unsupported-fields.ts';
 import { updateSettingsField, parseSchemaSettings } from './schemas/topic-schema.ts';
 import { parseKmsKeyName, parseStoragePolicy } from './storage-settings.ts';
 import { durationMs, type Duration, type FieldMask, type Ingestion, type Topic } from './wire.ts';

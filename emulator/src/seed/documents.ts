@@ -1,6 +1,6 @@
 /** Converts a seed's document to the Firestore write that creates or replaces it. */
 import { readTimestamp } from '../edge/json-times.ts';
-import { type NamedItem, SeedError } from './named.ts';
+import { type NamedItem, SeedError } from './seed-parts.ts';
 
 /** The fields of Google's Value type that a seed can write explicitly, because plain JSON cannot express them. */
 const TYPED_VALUE_FIELDS = [

@@ -2,7 +2,7 @@
  * Converts a seed's `expirationPeriod` to Google's `expirationPolicy`. The value is `never` or a duration, as in
  * gcloud's `--expiration-period`. The server checks the minimum.
  */
-import { type Options, type Path, type Locate, SeedError } from './named.ts';
+import { type Options, type Path, type Locate, SeedError } from './seed-parts.ts';
 
 const UNIT_SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 } as const;
 type Unit = keyof typeof UNIT_SECONDS;

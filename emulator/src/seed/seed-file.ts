@@ -1,6 +1,6 @@
 /** Parses a seed from the text of a YAML or JSON file. */
 import { parseYamlOrJson } from '../input/index.js';
-import type { Path } from './named.ts';
+import type { Path } from './seed-parts.ts';
 import { type Seed, seedFrom, type SeedDescription } from './seed.ts';
 
 /** Parses a seed from YAML or JSON text. Throws an error that names the file, line and path of a mistake. */

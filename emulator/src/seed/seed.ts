@@ -25,7 +25,7 @@ import {
   type Locate,
   locateIn,
   SeedError,
-} from './named.ts';
+} from './seed-parts.ts';
 
 type SeedStep = Readonly<{
   /** The location in the seed, for error messages. */

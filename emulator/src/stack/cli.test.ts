@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
-import { childrensCpuMillisecondsDuring } from '../spent.ts';
+import { childrensCpuMillisecondsDuring } from '../cpu-time.ts';
 import { until } from '../until.ts';
 import { isPortListening } from './child.ts';
 import { allFree, CLI, folder, freeBase, portsIn, ready, run } from './cli-fixture.ts';

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { folder } from './cli-fixture.ts';
 import { readCommandLine } from './command-line.ts';
 import { OptionError } from './option.ts';
-import { plannedAddresses } from './planned.ts';
+import { plannedAddresses } from './planned-addresses.ts';
 
 function refusal(args: readonly string[]): string {
   try {

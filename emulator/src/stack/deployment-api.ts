@@ -11,8 +11,8 @@ import { type Child, isPortListening } from './child.ts';
 import type { RestHandler } from '../edge/rest.ts';
 import type { describeToolkit } from './description.ts';
 import { handlerFailures } from './handler-failures.ts';
-import type { Looks } from './looks.ts';
-import type { SweepScheduler } from './sweeping.ts';
+import type { Looks } from './inspectors.ts';
+import type { SweepScheduler } from './sweep-scheduler.ts';
 import type { Samples } from './traffic-samples.ts';
 
 export type DeploymentPorts = Readonly<{

@@ -4,8 +4,8 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RestResponse } from '../edge/rest-error.ts';
-import type { LoggedLine } from './log-book.ts';
-import type { Looks } from './looks.ts';
+import type { LoggedLine } from './log-buffer.ts';
+import type { Looks } from './inspectors.ts';
 import type { Stack } from './stack-types.ts';
 
 export type DeskPorts = Pick<Stack, 'state' | 'clock' | 'faults' | 'reset'> &

@@ -2,7 +2,7 @@
 import type { RestHandler } from '../edge/rest.ts';
 import type { Closers } from './closers.ts';
 import type { OpenDesk } from './desk.ts';
-import type { Looks } from './looks.ts';
+import type { Looks } from './inspectors.ts';
 import type { SavedStack } from './saved-stack.ts';
 import type { Stack } from './stack-types.ts';
 

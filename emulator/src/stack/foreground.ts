@@ -2,7 +2,7 @@
  * Runs a stack in a terminal until a signal arrives or the user's command exits. The stack's programs exit when this
  * process does, so an immediate exit leaves no process behind either.
  */
-import { type UserCommand, runUserCommand } from './beside.ts';
+import { type UserCommand, runUserCommand } from './user-command.ts';
 import { onOrphaned } from './orphan.ts';
 
 export type StartedStack = Readonly<{

@@ -3,7 +3,7 @@
  * errors to the stack. Only messages that are still in their subscription are reported.
  */
 import { decodeJson } from '../input/index.js';
-import type { PubsubLook } from '../pubsub/look.ts';
+import type { PubsubLook } from '../pubsub/inspector.ts';
 
 type Failure = Readonly<{ code: string; error: string }>;
 

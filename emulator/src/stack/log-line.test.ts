@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createLogBuffer } from './log-book.ts';
+import { createLogBuffer } from './log-buffer.ts';
 import { shouldShowLine, readLogLine, terminalLine } from './log-line.ts';
 
 const line = (entry: object): string => `[dedup] ${JSON.stringify(entry)}`;

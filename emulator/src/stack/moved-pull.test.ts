@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, test } from 'node:test';
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { seedFrom } from '../seed/seed.ts';
-import { turnsDuring } from '../spent.ts';
+import { turnsDuring } from '../cpu-time.ts';
 import { until } from '../until.ts';
 import { startStack } from './stack.ts';
 import type { Stack } from './stack-types.ts';

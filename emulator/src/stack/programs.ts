@@ -8,7 +8,7 @@ import { deploymentApi } from './deployment-api.ts';
 import { describeToolkit } from './description.ts';
 import type { RunningExtension, StackView } from './extension.ts';
 import { provision } from './provision.ts';
-import { startSweeping } from './sweeping.ts';
+import { startSweeping } from './sweep-scheduler.ts';
 import { subscriptionName, urlOfFunction } from './topology.ts';
 import { startSampling } from './traffic-samples.ts';
 

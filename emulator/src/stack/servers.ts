@@ -10,7 +10,7 @@ import type { GetCaller } from '../iam/methods.ts';
 import type { Identity } from '../identity.ts';
 import type { MovableClock } from '../movable-clock.ts';
 import { startPubsub } from '../pubsub/index.ts';
-import type { Looks } from './looks.ts';
+import type { Looks } from './inspectors.ts';
 import { isPortListening } from './child.ts';
 import type { Closers } from './closers.ts';
 import type { StatefulServer } from './saved-stack.ts';

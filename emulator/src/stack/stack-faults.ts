@@ -1,6 +1,6 @@
 /** Fault injection for a stack. It rejects rules that could never fire. */
 import type { Faults } from '../faults/index.ts';
-import { PlanError } from '../faults/checked.ts';
+import { PlanError } from '../faults/validators.ts';
 import { parsePlan } from '../faults/parse-plan.ts';
 import type { Servers } from './servers.ts';
 import { SERVICE_TITLES, UnsupportedError } from './services.ts';

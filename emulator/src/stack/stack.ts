@@ -2,7 +2,7 @@
  * The local stack: Pub/Sub, Firestore and Cloud Tasks on 127.0.0.1, in this process. It has one movable clock, fault
  * injection and a control API. If startup fails, nothing is left running.
  */
-import { openStack } from './open.ts';
+import { openStack } from './open-stack.ts';
 import type { Service } from './services.ts';
 import type { StackOptions } from './stack-options.ts';
 import type { Stack } from './stack-types.ts';

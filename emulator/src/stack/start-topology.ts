@@ -7,7 +7,7 @@ import { freePorts } from '../free-ports.ts';
 import { adoptState } from './adopt-state.ts';
 import type { ChildSettings } from './children.ts';
 import type { OpenDesk } from './desk.ts';
-import { openStack } from './open.ts';
+import { openStack } from './open-stack.ts';
 import { type FunctionControl, type Programs, startPrograms } from './programs.ts';
 import { LISTENERS } from './services.ts';
 import type { StackOptions } from './stack-options.ts';

@@ -1,7 +1,7 @@
 /** Builds the response of `GET /state`. */
 import type { Faults } from '../faults/index.ts';
 import type { MovableClock } from '../movable-clock.ts';
-import type { UnservedPaths } from './not-served.ts';
+import type { UnservedPaths } from './unserved-paths.ts';
 import type { Servers } from './servers.ts';
 import { SERVICES } from './services.ts';
 import type { StackState } from './stack-types.ts';

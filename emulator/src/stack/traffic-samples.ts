@@ -1,5 +1,5 @@
 /** Simulates Cloud Monitoring's subscription metrics. It takes a sample every five seconds and keeps one hour. */
-import type { PubsubLook } from '../pubsub/look.ts';
+import type { PubsubLook } from '../pubsub/inspector.ts';
 
 /** `oldest` is in seconds. `acknowledged` and `retried` are rates per second of real time. */
 type MetricValues = Readonly<Record<'backlog' | 'oldest' | 'acknowledged' | 'retried', number>>;

@@ -3,7 +3,7 @@ import { batchForwarding } from 'pubsub-guarantees/internal/publish/deferred';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import type { Stages } from './forwarding.ts';
-import { requireDefined } from './needed.ts';
+import { requireDefined } from './require-defined.ts';
 import { orderedPipeline } from './ordered.ts';
 import type { Pipeline } from './pipeline.ts';
 

@@ -9,7 +9,7 @@ import { checkAttributes, type AppliedOption } from 'pubsub-guarantees/attribute
 import { forward } from 'pubsub-guarantees/publish';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
-import { requireDefined } from './needed.ts';
+import { requireDefined } from './require-defined.ts';
 
 export type Stages = Omit<GuardedOptions, 'publisher' | 'deadLetterTopic' | 'attributes'>;
 

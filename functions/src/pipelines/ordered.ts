@@ -5,7 +5,7 @@ import { orderedDelivery } from 'pubsub-guarantees/order';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import { forwardingHandler, type Stages } from './forwarding.ts';
-import { requireDefined } from './needed.ts';
+import { requireDefined } from './require-defined.ts';
 import type { Pipeline } from './pipeline.ts';
 import { payloadSweep } from './sweeps.ts';
 

@@ -5,7 +5,7 @@ import type { Config } from '../config.ts';
 import type { PolicyConfig } from '../policy-config.ts';
 import { checkSelectors } from '../selector-check.ts';
 import type { Stages } from './forwarding.ts';
-import { requireDefined } from './needed.ts';
+import { requireDefined } from './require-defined.ts';
 
 export function functionPolicies(policies: PolicyConfig, config: Config, ports: Ports): Stages {
   checkSelectors(policies);

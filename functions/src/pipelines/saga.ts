@@ -5,8 +5,8 @@ import { orchestrator, sweepSagas } from 'pubsub-guarantees/sagas';
 import type { Ports } from '../clients.ts';
 import type { Config } from '../config.ts';
 import { attributeCheckStage } from './forwarding.ts';
-import { delayStage, delaySweeps, retryLaterStage } from './later.ts';
-import { requireDefined } from './needed.ts';
+import { delayStage, delaySweeps, retryLaterStage } from './delay-stage.ts';
+import { requireDefined } from './require-defined.ts';
 import type { Pipeline } from './pipeline.ts';
 
 /**

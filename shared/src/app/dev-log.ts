@@ -1,6 +1,6 @@
 /** The default log under `dev`: lines for a person, in the format that `dev` uses for the functions. */
 import type { Log, LogFields } from '../core/log.ts';
-import { escapeControls } from '../core/shown-value.ts';
+import { escapeControls } from '../core/format-value.ts';
 
 /** The acknowledgements that explain why a handler did not run. */
 const ACK_REASON_TEXTS: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@ import { type BodySchema, standardSchema, validateBody } from '../body-schema.ts
 import { TransientError } from '../core/errors.ts';
 import type { OutgoingMessage } from '../core/message.ts';
 import { anything, checkOptions } from '../core/options.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { jsonOf } from '../sagas/json.ts';
 import type { AppClock } from './time.ts';

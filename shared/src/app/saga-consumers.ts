@@ -10,7 +10,7 @@ import { relay } from '../outbox/relay.ts';
 import { parseCommand, SAGA_ATTRIBUTE } from '../sagas/attributes.ts';
 import type { SagaDefinition } from '../sagas/definition.ts';
 import { orchestrator } from '../sagas/orchestrator.ts';
-import { toFullTopicName } from '../sagas/own-topics.ts';
+import { toFullTopicName } from '../sagas/topic-names.ts';
 import { retryUnknownStep } from '../sagas/participant.ts';
 import { sweepSagas } from '../sagas/sweep.ts';
 import type { Consumer, Runtime } from './runtime.ts';

@@ -2,7 +2,7 @@
 import { describedOptionError } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { callable, checkOptions } from '../core/options.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { inbox } from '../dedup/inbox/inbox.ts';
 import type { InboxHandler } from '../dedup/inbox/run.ts';
 import { publishing } from '../publish/publishing.ts';

@@ -4,7 +4,7 @@
  *
  * The program's own listener takes precedence: after SIGTERM it decides when to exit, and SIGINT is left to it entirely.
  */
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 
 type Signal = 'SIGTERM' | 'SIGINT';
 type Drainable = Readonly<{ close: () => Promise<void>; hurry: (() => void) | undefined }>;

@@ -1,7 +1,7 @@
 /** Runs an `outbox` command with Google's client. Nothing here publishes. */
 import { Firestore } from '@google-cloud/firestore';
 import { firestoreOutbox } from '../outbox/firestore/index.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import { type OutboxCommand, runOutbox } from './run-outbox.ts';
 import type { CommandOutput } from './usage.ts';
 

@@ -5,7 +5,7 @@ import type { Duration } from '../core/duration.ts';
 import { pubsubPublisher } from '../publish/pubsub.ts';
 import { firestoreSagas } from '../sagas/firestore/index.ts';
 import { sagas } from '../sagas/sagas.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import { runSagas, type SagasCommand } from './run-sagas.ts';
 import type { CommandOutput } from './usage.ts';
 

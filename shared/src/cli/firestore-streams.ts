@@ -3,7 +3,7 @@ import { Firestore } from '@google-cloud/firestore';
 import { deadLettering } from '../dead-letter/dead-lettering.ts';
 import { firestoreStreams } from '../order/firestore/index.ts';
 import { orderedDelivery } from '../order/in-order.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import { runStreams, type StreamsCommand } from './run-streams.ts';
 import type { CommandOutput } from './usage.ts';
 

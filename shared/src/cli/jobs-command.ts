@@ -1,7 +1,7 @@
 /** The `jobs` commands. */
 import { choice, required } from '../desk/core/parameters.ts';
 import { isJobId } from '../jobs/job.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import { type Command, commandGroup } from './command.ts';
 import {
   checkPostgresUrl,

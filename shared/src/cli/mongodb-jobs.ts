@@ -2,7 +2,7 @@
 import type { Db } from 'mongodb';
 import { ConfigError } from '../core/errors.ts';
 import { migrateMongodbJobs } from '../jobs/mongodb/index.ts';
-import { connect, openJobsForOperator } from '../jobs/mongodb/operated.ts';
+import { connect, openJobsForOperator } from '../jobs/mongodb/operator-access.ts';
 import type { Database } from './database-options.ts';
 import type { JobsPorts } from './run-jobs.ts';
 

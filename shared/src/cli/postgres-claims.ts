@@ -1,6 +1,6 @@
 /** Runs `claims tidy`. */
 import { postgresClaims } from '../dedup/postgres/index.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { CommandOutput } from './usage.ts';

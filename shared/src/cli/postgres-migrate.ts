@@ -1,12 +1,12 @@
 /** Runs or prints the migrations of the Postgres schemas. */
 import { CLAIM_TABLES } from '../dedup/postgres/tables.ts';
 import { INBOX_TABLES } from '../dedup/postgres-inbox/tables.ts';
-import { jobsMigrationPlan } from '../jobs/postgres/plan.ts';
+import { jobsMigrationPlan } from '../jobs/postgres/migrations.ts';
 import { OUTBOX_NOTICE, OUTBOX_TABLES } from '../outbox/postgres/tables.ts';
 import { migrationScript } from '../postgres/migration-script.ts';
 import { type MigrationPlan, migrateStore, storePlan } from '../postgres/migrations.ts';
 import { SAGA_TABLES } from '../sagas/postgres/tables.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import type { AlsoMigrated, Grants } from './run-jobs.ts';

@@ -1,6 +1,6 @@
 /** Runs an `outbox` command in Postgres. Nothing here publishes. */
 import { postgresOutboxAdmin } from '../outbox/postgres/admin.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import type { Database } from './database-options.ts';
 import { openDatabase } from './postgres-jobs.ts';
 import { type OutboxCommand, runOutbox } from './run-outbox.ts';

@@ -1,5 +1,5 @@
 /** Usage errors, and the output format that all commands share. */
-import { escapeControls } from '../core/shown-value.ts';
+import { escapeControls } from '../core/format-value.ts';
 
 /** A failure whose message is written for the user and printed whole, without a code. Exit code 1. */
 export class CommandError extends Error {

@@ -12,7 +12,7 @@ import { mongodbJobs } from '../jobs/mongodb/index.ts';
 import { postgresJobs } from '../jobs/postgres/index.ts';
 import { worker } from '../jobs/worker.ts';
 import type { RoleOptions, WorkerOptions } from '../jobs/worker-options.ts';
-import { closeAfter } from './closing.ts';
+import { closeAfter } from './close-after.ts';
 import { type Database, isMongodb } from './database-options.ts';
 import { openMongodb } from './mongodb-jobs.ts';
 import { openDatabase } from './postgres-jobs.ts';

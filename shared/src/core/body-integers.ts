@@ -5,7 +5,7 @@
  * prints the same digits. Its true value is 820982911946154496, so a schema that converts it with `BigInt` must receive
  * a bigint. Standard Schema does not describe its fields, so the only way to find out is to validate.
  */
-import { propertyOf } from './shown-value.ts';
+import { propertyOf } from './format-value.ts';
 
 export type ValidationResult<Body> =
   | Readonly<{ value: Body; issues?: undefined }>

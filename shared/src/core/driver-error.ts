@@ -1,5 +1,5 @@
 /** Finds the Postgres driver's error inside an ORM's error, so that one classification serves every client. */
-import { propertyOf } from './shown-value.ts';
+import { propertyOf } from './format-value.ts';
 
 /**
  * Prisma and Drizzle wrap the error that has the SQLSTATE. Drizzle's wrapper also quotes the parameters. Any other error

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { type Duration, toMilliseconds } from './duration.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 test('toMilliseconds parses an integer with each unit', () => {
   const read = ['0s', '1500ms', '30s', '15m', '2h', '8d'].map((text) => toMilliseconds(text as Duration));

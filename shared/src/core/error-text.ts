@@ -1,5 +1,5 @@
 /** Turns a thrown value into one line that names its cause, for stored reasons and logs. */
-import { propertyOf, formatValue } from './shown-value.ts';
+import { propertyOf, formatValue } from './format-value.ts';
 
 /** Limits the work for a long or circular chain, and for an AggregateError with many members. */
 const MAX_ERRORS = 10;

@@ -5,7 +5,7 @@
 
 import { describeError } from './error-text.ts';
 import { type Fault, faultOfCode, faultOfStatus, isDatabaseFault, isFetchNetworkError } from './faults.ts';
-import { propertyOf, formatValue } from './shown-value.ts';
+import { propertyOf, formatValue } from './format-value.ts';
 
 type Options = Readonly<{ cause?: unknown }>;
 

@@ -6,7 +6,7 @@
  * not blamed on the message.
  */
 import { driverErrorOf } from './driver-error.ts';
-import { propertyOf } from './shown-value.ts';
+import { propertyOf } from './format-value.ts';
 
 export type Fault =
   /** The message's content or size is invalid, or the handler failed on it. */

@@ -7,7 +7,7 @@
  */
 import { identifierHash } from './hash.ts';
 import { callable, checkOptions, flag, isObject, text } from './options.ts';
-import { escapeControls } from './shown-value.ts';
+import { escapeControls } from './format-value.ts';
 
 /** The structured fields of a log line. The library never puts payloads or secrets in them. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;

@@ -17,7 +17,7 @@ import {
   text,
   integer,
 } from './options.ts';
-import { formatValue } from './shown-value.ts';
+import { formatValue } from './format-value.ts';
 
 type Options = Readonly<{
   lease?: string;

@@ -8,7 +8,7 @@
 import { nearest } from '../input/nearest.ts';
 import { type Duration, toMilliseconds } from './duration.ts';
 import { type ConfigError, invalidOption, optionError, describedOptionError } from './errors.ts';
-import { propertyOf, formatValue } from './shown-value.ts';
+import { propertyOf, formatValue } from './format-value.ts';
 
 export { nearest };
 

@@ -11,7 +11,7 @@ import { type Attributes, byteLength, LIMITS } from '../core/message.ts';
 import { type Annotated, annotate } from '../publish/annotate.ts';
 import { publishable } from '../publish/identity.ts';
 import { schemaAttributes } from '../publish/schema.ts';
-import { truncateText } from './cut-text.ts';
+import { truncateText } from './truncate-text.ts';
 
 export type DeadLetterParts = Readonly<{
   topic: string;

@@ -8,7 +8,7 @@ import { type Attributes, checkOutgoing, type Message, type OutgoingMessage } fr
 import { ack, type Outcome, retry } from '../core/outcome.ts';
 import { decodeMessage } from '../core/stored-message.ts';
 import { type MemoryPublisher, memoryPublisher } from '../testing/index.ts';
-import { truncateText } from './cut-text.ts';
+import { truncateText } from './truncate-text.ts';
 import { deadLettering } from './dead-lettering.ts';
 
 const SOURCE = 'projects/p/subscriptions/s';

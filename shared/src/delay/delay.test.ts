@@ -11,7 +11,7 @@ import { delay } from './delay.ts';
 import { MAX_TASK_BYTES } from '../tasks/task-options.ts';
 import { type MemoryTasks, memoryTasks } from '../tasks/memory.ts';
 import { decodeDelayed } from '../tasks/task-body.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const TOPIC = 'projects/p/topics/out';
 const SOURCE = 'projects/p/subscriptions/in';

@@ -9,7 +9,7 @@ import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { republish, type RepublishOptions } from './republish.ts';
 import { type Delayed, decodeDelayed, encodeDelayed, taskFor } from '../tasks/task-body.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const TOPIC = 'projects/p/topics/out';
 const START = Date.UTC(2030, 0, 1);

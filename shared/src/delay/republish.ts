@@ -25,7 +25,7 @@ import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count, record } from '../telemetry/instruments.ts';
 import { observePublish, observeRepublish } from '../telemetry/stages.ts';
 import { createScheduleFiring } from './fire.ts';
-import { toTaskResponse, TOPIC_NOT_ALLOWED_CODE, logTaskFailure, type TaskAnswer } from './task-answer.ts';
+import { toTaskResponse, TOPIC_NOT_ALLOWED_CODE, logTaskFailure, type TaskAnswer } from './task-response.ts';
 import { type Delayed, decodeDelayed, taskFor } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 import { nextStep, scheduleTimeFor } from '../tasks/timing.ts';

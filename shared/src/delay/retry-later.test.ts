@@ -16,7 +16,7 @@ import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from '../tasks/memory.ts';
 import { republish } from './republish.ts';
 import { type RetryLaterOptions, retryLater } from './retry-later.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const TOPIC = 'projects/p/topics/in';
 const MINUTE = 60_000;

@@ -7,7 +7,7 @@ import type { DocumentSnapshot, Firestore } from '@google-cloud/firestore';
 import type { Clock } from '../core/clock.ts';
 import { TransientError } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
-import { checkedFirestore, type FirestoreSdk, sdkOf } from '../firestore/copy.ts';
+import { checkedFirestore, type FirestoreSdk, sdkOf } from '../firestore/client-sdk.ts';
 import { isWriteRejected } from '../firestore/errors.ts';
 import { pageOf } from '../firestore/pages.ts';
 import { versionPrecondition, timestampAt, toVersion } from '../firestore/timestamps.ts';

@@ -3,7 +3,7 @@
  * them.
  */
 export { type Action, type Actor, type Role, ROLES } from './core/action.ts';
-export { keepDeadLetters } from './dead-letters/keep.ts';
+export { keepDeadLetters } from './dead-letters/store-dead-letters.ts';
 export { type DescribedFunction, type Description, parseDescription } from './core/description.ts';
 export type { Desk } from './core/desk.ts';
 export type { Parameter } from './core/parameters.ts';

@@ -6,7 +6,7 @@ import { bytesFor } from '../core/memory-limit.ts';
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { type ConfigError, describedOptionError } from '../core/errors.ts';
 import { anyText, hostAndPort, isObject, listOf, text } from '../core/options.ts';
-import { formatValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/format-value.ts';
 
 export const DEFAULT_COLLECTION_PREFIX = 'pubsub-guarantees';
 

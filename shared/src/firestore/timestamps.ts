@@ -2,7 +2,7 @@
 import type { Precondition, Timestamp, WriteResult } from '@google-cloud/firestore';
 import type { Calls } from './calls.ts';
 import { isPreconditionFailure } from './errors.ts';
-import type { FirestoreSdk } from './copy.ts';
+import type { FirestoreSdk } from './client-sdk.ts';
 
 /** By shape, because `instanceof` is false for another copy of the package. Stored maps have no methods. */
 export const isTimestamp = (value: unknown): value is Timestamp =>

@@ -13,7 +13,7 @@ import type { Calls } from './calls.ts';
 import { inRange } from './pages.ts';
 import { selectFields } from './select.ts';
 import { fieldOf } from './values.ts';
-import { sdkOf } from './copy.ts';
+import { sdkOf } from './client-sdk.ts';
 
 const CALL_NAME = 'check for unmigrated data';
 /** How many documents are read from a collection that may also contain documents of another kind. */

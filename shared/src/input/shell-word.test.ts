@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { commandOf } from '../cli/desk-command.ts';
-import { escapeControls } from '../core/shown-value.ts';
+import { escapeControls } from '../core/format-value.ts';
 import { fitsShellWord, shellWord } from './shell-word.ts';
 
 const skip = spawnSync('bash', ['-c', 'true']).status !== 0 && 'bash is not installed';

@@ -8,7 +8,7 @@ import { elapsedMs, type Moment, momentOf } from '../core/clock.ts';
 import { faultOf } from '../core/errors.ts';
 import type { ClaimedJob } from './job.ts';
 import type { ClaimQuery, Ending, ExchangeAnswer, JobStore, Settled } from './job-store.ts';
-import { measureRun, measureStart } from './measures.ts';
+import { measureRun, measureStart } from './job-metrics.ts';
 import { rejectionToEnding } from './outcome.ts';
 import { reportLostLease, reportRejectedResult, reportSettled, reportStolen } from './report.ts';
 import { type Run, type RunEnd, startRun } from './run.ts';

@@ -10,7 +10,7 @@ import { type Duration, DURATION_FORM, parseDuration } from '../core/duration.ts
 import { PermanentError, textOf } from '../core/errors.ts';
 import { encodeLeniently } from '../core/lenient-json.ts';
 import { byteLength, type OutgoingMessage } from '../core/message.ts';
-import { formatValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/format-value.ts';
 import { activeTraceparent } from '../telemetry/trace-context.ts';
 
 /** A value that JSON can represent. */

@@ -15,7 +15,7 @@ import {
 import { type Health, type HealthOptions, evaluateHealth, thresholdsOf } from './health.ts';
 import { checkName, type Enqueued, isJobId, type NewJob } from './job.ts';
 import type { DeadPage, Depths, JobStore, Tidied } from './job-store.ts';
-import { measureEnqueued } from './measures.ts';
+import { measureEnqueued } from './job-metrics.ts';
 import { coalesceWakeUps } from './wake.ts';
 
 export type JobsOptions = Readonly<{

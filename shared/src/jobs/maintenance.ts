@@ -9,7 +9,7 @@ import { codeOf, textOf } from '../core/errors.ts';
 import { reportStall, STALLED_AFTER_MS } from '../core/stall.ts';
 import { isStall, evaluateHealth, thresholdsOf } from './health.ts';
 import type { JobStore } from './job-store.ts';
-import { measureRescued, measureVitals } from './measures.ts';
+import { measureRescued, measureVitals } from './job-metrics.ts';
 import type { OutageTracker } from './outage.ts';
 import { RECURRENCE_RULES } from './recurrence.ts';
 import { recurringJobs } from './recurring.ts';

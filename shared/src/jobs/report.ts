@@ -4,7 +4,7 @@ import type { Log } from '../core/log.ts';
 import { CRASHED } from './decide.ts';
 import type { ClaimedJob, Job } from './job.ts';
 import type { Ending, Settled } from './job-store.ts';
-import { measureEnd } from './measures.ts';
+import { measureEnd } from './job-metrics.ts';
 
 type LoggedJob = Pick<Job, 'id' | 'role' | 'kind' | 'attempt'>;
 

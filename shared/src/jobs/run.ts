@@ -22,7 +22,7 @@ import { withTraceContext } from '../telemetry/trace-context.ts';
 import type { Backoff } from './decide.ts';
 import type { ClaimedJob, Completion } from './job.ts';
 import type { Ending, HeldJob, JobStore, JobTransaction, Settled } from './job-store.ts';
-import { traceRun } from './measures.ts';
+import { traceRun } from './job-metrics.ts';
 import {
   outcomeToEnding,
   rejectionToEnding,

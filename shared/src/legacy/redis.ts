@@ -4,7 +4,7 @@ import type { Clock } from '../core/clock.ts';
 import type { ClaimStore } from '../dedup/claim-store.ts';
 import * as current from '../dedup/redis/index.ts';
 import type { Duration } from '../core/duration.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { withRenamedOptions } from './rename.ts';
 
 export type RedisClaimsOptions = current.RedisClaimsOptions &

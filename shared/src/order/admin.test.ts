@@ -10,7 +10,7 @@ import { memoryStreams, type MemoryStreams } from './memory.ts';
 import { type StreamOptions, streamPolicy } from './options.ts';
 import type { StreamFields } from './stream-state.ts';
 import { CONSUMER, heldAs, made, patchOf } from '../fixtures/stream-samples.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const codesOf = (work: Promise<unknown>): Promise<string> => work.then((value) => String(value), codeOf);
 const K = { consumer: CONSUMER, source: 's', key: 'k' };

@@ -11,7 +11,7 @@ import { contextFor } from '../core/context.ts';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { silent } from '../core/log.ts';
 import { anyText, checkOptions, oneOf, required, type Shape, text, integer } from '../core/options.ts';
-import { type StreamDecision, decidedCommit, type DecisionInput } from './decided-commit.ts';
+import { type StreamDecision, decidedCommit, type DecisionInput } from './update-stream.ts';
 import { type StreamPolicy, streamRef } from './options.ts';
 import { deadLetterPublisher, isDeadLettered, loadHeld } from './failure.ts';
 import { releasePayloads } from './stored-form.ts';

@@ -11,7 +11,7 @@ import { codeOf, isOutage, PermanentError, textOf } from '../core/errors.ts';
 import { compose } from '../core/compose.ts';
 import type { Context, Handler } from '../core/handler.ts';
 import type { Message } from '../core/message.ts';
-import { truncateText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/truncate-text.ts';
 import { requestedDelayMs, deadLetter, type Outcome } from '../core/outcome.ts';
 import type { StreamPolicy } from './options.ts';
 import { loadHeldMessage } from './stored-form.ts';

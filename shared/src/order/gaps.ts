@@ -6,7 +6,7 @@
  * republish the same numbers twice.
  */
 import { ATTR, count } from '../telemetry/instruments.ts';
-import { type StreamDecision, decidedCommit, type DecisionInput } from './decided-commit.ts';
+import { type StreamDecision, decidedCommit, type DecisionInput } from './update-stream.ts';
 import type { StreamPolicy } from './options.ts';
 import { logFieldsOf } from './report.ts';
 import {

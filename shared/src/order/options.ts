@@ -25,7 +25,7 @@ import {
 } from '../core/options.ts';
 import type { GapRepair } from '../outbox/gap-repair.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import type { StreamAdmin, StreamRef, StreamStore } from './stream-store.ts';
 
 /**

@@ -2,8 +2,8 @@
  * Plans one cycle of a stream's worker. Pure: it uses no I/O and no clock.
  *
  * 1. Settle: record the results of the last batch (settle.ts).
- * 2. Judge: find the deliveries that are repeats or invalid (judge.ts).
- * 3. Choose: pick the next batch (choose.ts).
+ * 2. Judge: find the deliveries that are repeats or invalid (classify-deliveries.ts).
+ * 3. Choose: pick the next batch (choose-batch.ts).
  * 4. Hold: store the deliveries that must not wait any longer.
  * 5. Write: take the lease for the batch, or release it.
  *
@@ -13,7 +13,7 @@
 import { TransientError } from '../core/errors.ts';
 import { ack, type Outcome, retry } from '../core/outcome.ts';
 import type { Batch, BatchEnd } from './batch.ts';
-import { chooseBatch, type BatchChoice, hasTimeToHost, type PermitRequest } from './choose.ts';
+import { chooseBatch, type BatchChoice, hasTimeToHost, type PermitRequest } from './choose-batch.ts';
 import {
   type DeliveryOutcome,
   type Draft,
@@ -26,7 +26,7 @@ import {
   type PlanInput,
   addToCommit,
 } from './draft.ts';
-import { classifyDeliveries, classifyLaterCopies, type WaitingDeliveries } from './judge.ts';
+import { classifyDeliveries, classifyLaterCopies, type WaitingDeliveries } from './classify-deliveries.ts';
 import type { Delivery } from './mailbox.ts';
 import { settle } from './settle.ts';
 import {

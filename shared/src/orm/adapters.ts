@@ -3,7 +3,7 @@
  * the plugins that would change the library's results.
  */
 import { optionError } from '../core/errors.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { type OrmTransaction, ormTransaction, transactionOver } from '../postgres/caller-transaction.ts';
 import type { PostgresQueries } from '../postgres/client-types.ts';
 

@@ -2,7 +2,7 @@
  * A Drizzle transaction keeps its `pg` client after the commit, and neither of them records that the transaction has
  * ended. Only the pool's `release` marks that moment.
  */
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { transactionOver } from '../postgres/caller-transaction.ts';
 import type { PostgresClient, PostgresPool } from '../postgres/client-types.ts';
 import { checkPool, preparePool } from '../postgres/pool.ts';

@@ -10,7 +10,7 @@ import { elapsedMs } from '../core/clock.ts';
 import { codeOf, PermanentError, textOf, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { toReleaseWrite, nextRowAction, stallEvent, type Availability } from './decide.ts';
-import { loadRowMessage } from './large.ts';
+import { loadRowMessage } from './large-messages.ts';
 import type { StreamRow, StreamWrite } from './outbox-store.ts';
 import { isLastPage, nextPageLimit, MAX_PAGE_BYTES } from './pages.ts';
 import type { StreamRef } from './rows.ts';

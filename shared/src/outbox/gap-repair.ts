@@ -6,7 +6,7 @@ import { PermanentError, TransientError } from '../core/errors.ts';
 import { identifierHash } from '../core/hash.ts';
 import { checkOptions, required, type Shape, text, integer } from '../core/options.ts';
 import { drain } from './drain.ts';
-import { loadRowMessage } from './large.ts';
+import { loadRowMessage } from './large-messages.ts';
 import type { StreamRow } from './outbox-store.ts';
 import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { Row, StreamRef } from './rows.ts';

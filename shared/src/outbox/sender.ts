@@ -13,7 +13,7 @@ import { TransientError } from '../core/errors.ts';
 import { byteLength, LIMITS, messageBytes, type OutgoingMessage } from '../core/message.ts';
 import { checkSequenceKey } from '../sequence/sequencer.ts';
 import { type Added, ANY_PROJECT, outbox, type OutboxOptions } from './outbox.ts';
-import { isLarge } from './large.ts';
+import { isLarge } from './large-messages.ts';
 import type { OutboxWriter } from './outbox-store.ts';
 import { outgoingOf, type Row, rowOf } from './rows.ts';
 import { untraced } from '../telemetry/spans.ts';

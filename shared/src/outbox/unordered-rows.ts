@@ -9,7 +9,7 @@ import { withTimeLimit } from '../async/time-limit.ts';
 import { elapsedMs, momentOf } from '../core/clock.ts';
 import { codeOf, textOf, TransientError } from '../core/errors.ts';
 import { permanentFailureOf, retryBackoffMs, stallEvent } from './decide.ts';
-import { loadRowMessage } from './large.ts';
+import { loadRowMessage } from './large-messages.ts';
 import type { ClaimedRow, Takeover } from './outbox-store.ts';
 import { MAX_PAGE_BYTES, readPages } from './pages.ts';
 import type { DrainPorts } from './stream-lease.ts';

@@ -8,7 +8,7 @@
 import { driverErrorOf } from '../core/driver-error.ts';
 import { PermanentError, optionError, describedOptionError, TransientError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import type { PostgresQueries, PostgresRow } from './client-types.ts';
 
 /** The open transaction of an ORM, as `send`, `enqueue` and the inbox take it. `Tx` is the ORM's own type. */

@@ -7,7 +7,7 @@
 import { withTimeLimit } from '../async/time-limit.ts';
 import type { Clock } from '../core/clock.ts';
 import { storeUnavailable, TransientError } from '../core/errors.ts';
-import { backendReaper, tagStatement } from './abandoned.ts';
+import { backendReaper, tagStatement } from './backend-reaper.ts';
 import { beginOn, type Transaction, type TransactionLimits } from './begin.ts';
 import type {
   Connection,

@@ -4,7 +4,7 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { callable, checkOptions, durationFrom } from '../core/options.ts';
 import { commitAfter } from './begin.ts';
 import { connectionsOf, type PostgresPool, type PostgresQueries } from './connection.ts';
-import { createHandlerTransaction } from './lent-transaction.ts';
+import { createHandlerTransaction } from './handler-transaction.ts';
 import { checkPool } from './pool.ts';
 
 /** An open Postgres transaction. Each transaction needs its own object with the client's `query` method. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Attributes } from '../core/message.ts';
 import { type MessageParts, outgoing } from './compose-message.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const NOW = Date.UTC(2026, 0, 2);
 const compose = (parts: MessageParts | Record<string, unknown>, maxBytes?: number) =>

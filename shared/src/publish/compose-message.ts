@@ -10,7 +10,7 @@ import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { PermanentError } from '../core/errors.ts';
 import { type Attributes, checkOutgoing, LIMITS, type OutgoingMessage } from '../core/message.ts';
 import { checkOptions, port, text, integer } from '../core/options.ts';
-import { formatValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/format-value.ts';
 
 /** The content of a message for `outgoing`, and the guarantees that it asks for. */
 export type MessageParts = Readonly<{

@@ -14,7 +14,7 @@ import { type Log, type LogFields, withoutIdentifiers, consoleLog } from '../cor
 import { ATTRIBUTE } from '../core/attributes.ts';
 import type { Message } from '../core/message.ts';
 import { type Outcome, retry } from '../core/outcome.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { observeDelivery } from '../telemetry/stages.ts';
 import { checkTimeout } from './check-timeout.ts';
 import { isPublished } from './settle.ts';

@@ -1,7 +1,7 @@
 /** Converts the CloudEvent that a functions runtime has already parsed to a Message. */
 import { ConfigError } from '../core/errors.ts';
 import type { Attributes, Message } from '../core/message.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { EVENT_TYPE } from './cloud-event.ts';
 import { readEnvelope, readTime } from './envelope.ts';
 import { invalidBody, isFields, optionalText, typeName } from './fields.ts';

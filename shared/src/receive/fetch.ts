@@ -4,7 +4,7 @@ import { optionError, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { consoleLog } from '../core/log.ts';
 import { checkOptions, required, text, integer } from '../core/options.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { googleKeys, tokenVerifier } from './google-token.ts';
 import {
   ENDPOINT_SHAPE,

@@ -12,7 +12,7 @@ import {
   type HttpRequest,
   type HttpResponse,
 } from './http-endpoint.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const BODY = {
   message: { messageId: '42', data: 'aGVsbG8=', publishTime: '2030-01-01T00:00:00Z' },

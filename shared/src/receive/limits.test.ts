@@ -15,7 +15,7 @@ import { ack } from '../core/outcome.ts';
 import { memoryPublisher, virtualClock } from '../testing/index.ts';
 import { httpEndpoint } from './http-endpoint.ts';
 import { receive } from './pubsub.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const clock = virtualClock();
 const done: Handler = async () => ack();

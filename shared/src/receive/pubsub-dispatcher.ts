@@ -1,7 +1,7 @@
 /**
  * Runs the pull receiver's handler with limited concurrency, and acks or nacks each message.
  *
- * A failed message waits here during its backoff (pauses.ts, retry-waits.ts) and is then nacked. It counts toward the
+ * A failed message waits here during its backoff (nack-backoff.ts, retry-waits.ts) and is then nacked. It counts toward the
  * client's flow control meanwhile. Closing the receiver nacks it immediately.
  */
 import type { Message as ClientMessage, Subscription } from '@google-cloud/pubsub';
@@ -10,7 +10,7 @@ import { codeOf, textOf } from '../core/errors.ts';
 import type { Handler } from '../core/handler.ts';
 import { requestedDelayMs, type Outcome } from '../core/outcome.ts';
 import { deliver, logOutcome } from './deliver.ts';
-import type { FailedOutcome } from './pauses.ts';
+import type { FailedOutcome } from './nack-backoff.ts';
 import { ackOrNack, subscriptionNameOf, toMessage } from './pubsub-message.ts';
 import type { ReceiveSettings } from './pubsub-options.ts';
 import { retryWaits } from './retry-waits.ts';

@@ -20,7 +20,7 @@ import {
   integer,
 } from '../core/options.ts';
 import { checkTimeout } from './check-timeout.ts';
-import { createNackBackoff, type NackBackoff } from './pauses.ts';
+import { createNackBackoff, type NackBackoff } from './nack-backoff.ts';
 
 export type ReceiveOptions = Readonly<{
   /** The name of your subscriber. Each consumer has its own stored records. */

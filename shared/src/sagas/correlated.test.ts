@@ -1,4 +1,4 @@
-import { memoryGround } from '../fixtures/saga-ground.ts';
+import { memoryGround } from '../fixtures/saga-stores.ts';
 import { choreographyContract } from '../contracts/sagas/choreography.ts';
 
 choreographyContract('in memory', async () => memoryGround());

@@ -14,7 +14,7 @@ import { ack } from '../core/outcome.ts';
 import { dedupIdOf } from '../publish/identity.ts';
 import { byteLength, LIMITS } from '../core/message.ts';
 import { SAGA_ATTRIBUTE } from './attributes.ts';
-import type { TraceEnd, TraceStore } from './saga-traces.ts';
+import type { TraceEnd, TraceStore } from './trace-store.ts';
 import type { StepRecord, StepRecords } from './step-records.ts';
 
 export type CorrelatedOptions<Tx> = Readonly<{

@@ -5,11 +5,11 @@
  * If a definition's function throws, the instance is parked and the event is dropped. The timer later resends the
  * command.
  */
-import { truncateText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/truncate-text.ts';
 import { textOf } from '../core/errors.ts';
 import { hashOf } from '../core/hash.ts';
 import { isObject, listOf } from '../core/options.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import type { ReplyOutcome } from './attributes.ts';
 import type { SagaDefinition } from './definition.ts';
 import { type Draft, createDraft, resendCommand, closeStep, parkStep } from './draft.ts';

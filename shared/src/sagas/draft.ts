@@ -2,7 +2,7 @@
  * A mutable copy of an instance, used while one event is applied. It collects step changes and outgoing commands. If
  * the event fails partway, the draft is discarded.
  */
-import { truncateText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/truncate-text.ts';
 import { textOf } from '../core/errors.ts';
 import { warnOfChange } from '../core/lenient-json.ts';
 import { byteLength } from '../core/message.ts';

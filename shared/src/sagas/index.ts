@@ -52,7 +52,7 @@ export {
   type SettleOptions,
 } from './sagas.ts';
 export type { StepRecord, StepRecords, StepRef, StepRule } from './step-records.ts';
-export type { TraceEnd, TraceHead, TraceRow, TraceStore } from './saga-traces.ts';
+export type { TraceEnd, TraceHead, TraceRow, TraceStore } from './trace-store.ts';
 export {
   type CorrelatedHandler,
   type CorrelatedOptions,

@@ -21,7 +21,7 @@ import type { SagaRef } from './instance.ts';
 import { readJsonText } from './json.ts';
 import { commandMessage, tickMessage } from './messages.ts';
 import { parseSettle } from './operations.ts';
-import { resolveTopicOption } from './own-topics.ts';
+import { resolveTopicOption } from './topic-names.ts';
 import { withSagaSpan, reportCommitted } from './report.ts';
 import type { SagaStore } from './saga-store.ts';
 import { checkStartData } from './size.ts';

@@ -7,8 +7,8 @@ import type { OutgoingMessage } from '../core/message.ts';
 import { commandMessage, type OutgoingCommand } from './messages.ts';
 import { outsideParticipant, type OutsideStep, voided } from './outside-participant.ts';
 import { done, participant, type ParticipantStep, refused, undone } from './participant.ts';
-import { memoryGround } from '../fixtures/saga-ground.ts';
-import { stage } from '../fixtures/saga-stage.ts';
+import { memoryGround } from '../fixtures/saga-stores.ts';
+import { stage } from '../fixtures/saga-harness.ts';
 
 const REF = { consumer: 'order-sagas', saga: 'order', id: 'i' };
 

@@ -18,7 +18,7 @@ import { checkRejectionCode, type Command, parseCommand } from './attributes.ts'
 import { NAME_PATTERN } from './definition.ts';
 import { sagaJsonOf, readJsonText, parseSagaJson } from './json.ts';
 import { replyMessage } from './messages.ts';
-import { toFullTopicName, resolveTopicOption } from './own-topics.ts';
+import { toFullTopicName, resolveTopicOption } from './topic-names.ts';
 import { withSagaSpan } from './report.ts';
 import { checkBytes, MAX_STATE_BYTES } from './size.ts';
 import type { StepRecord, StepRecords, StepRef } from './step-records.ts';

@@ -1,4 +1,4 @@
 import { sagaRules } from '../contracts/sagas/rules.ts';
-import { memoryGround } from '../fixtures/saga-ground.ts';
+import { memoryGround } from '../fixtures/saga-stores.ts';
 
 sagaRules('in memory', async () => memoryGround());

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { memoryGround } from '../fixtures/saga-ground.ts';
-import { stage } from '../fixtures/saga-stage.ts';
+import { memoryGround } from '../fixtures/saga-stores.ts';
+import { stage } from '../fixtures/saga-harness.ts';
 import { defineSaga } from './definition.ts';
 
 type Order = Readonly<{ id: string }>;

@@ -4,7 +4,7 @@
  * Only the data and the replies that an `undo` may still need are essential. They have a limit, which applies while the
  * saga moves forward. Everything else is dropped when space runs out, so compensation never fails because of size.
  */
-import { truncateText } from '../dead-letter/cut-text.ts';
+import { truncateText } from '../dead-letter/truncate-text.ts';
 import { PermanentError } from '../core/errors.ts';
 import { byteLength } from '../core/message.ts';
 import { type Instance, isPastPointOfNoReturn, type StepState } from './instance.ts';

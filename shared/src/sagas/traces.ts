@@ -1,7 +1,7 @@
 /** Reads choreography traces: the tree of messages in one business action, and the actions that have not ended. */
 import { type Duration, toMilliseconds } from '../core/duration.ts';
 import { checkOptions, duration, port, required, text, integer } from '../core/options.ts';
-import type { TraceEnd, TraceRow, TraceStore } from './saga-traces.ts';
+import type { TraceEnd, TraceRow, TraceStore } from './trace-store.ts';
 
 /** A handled message, with the messages that it caused. */
 export type TraceNode = Readonly<{

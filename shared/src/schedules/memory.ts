@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '../core/clock.ts';
 import { optionError, TransientError } from '../core/errors.ts';
 import { type Entry, expiresAtMs, type LedgerTimes, sweepAtMs } from './entry.ts';
 import { type EntryRead, LEDGER_TIMES, type Page, type TransactionalLedger } from './ledger.ts';
-import { propertyOf } from '../core/shown-value.ts';
+import { propertyOf } from '../core/format-value.ts';
 import { DEFAULT_SHARDS, shardCount } from '../core/shards.ts';
 import { dueRange, matchesDueFilter, listRange, pendingRange, type Range, sortKeys } from './sort-keys.ts';
 import { checkOptions, clock as aClock, type Shape, objectOf, integer } from '../core/options.ts';

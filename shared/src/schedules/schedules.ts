@@ -17,7 +17,7 @@ import { byteLength } from '../core/message.ts';
 import type { PayloadStore } from '../payload/payload-store.ts';
 import { type MessageParts, outgoing } from '../publish/compose-message.ts';
 import { dedupIdOf } from '../publish/identity.ts';
-import { formatValue } from '../core/shown-value.ts';
+import { formatValue } from '../core/format-value.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import {
   type ChangeResult,

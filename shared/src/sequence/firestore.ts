@@ -7,7 +7,7 @@
  */
 import type { DocumentReference, Firestore } from '@google-cloud/firestore';
 import { TransientError } from '../core/errors.ts';
-import { checkedFirestore } from '../firestore/copy.ts';
+import { checkedFirestore } from '../firestore/client-sdk.ts';
 import { hashOf, identifierHash } from '../core/hash.ts';
 import {
   type Counter,

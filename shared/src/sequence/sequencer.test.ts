@@ -5,7 +5,7 @@ import { memoryPublisher } from '../testing/memory-publisher.ts';
 import type { CounterStore } from './counter-store.ts';
 import { memoryCounters } from './memory.ts';
 import { sequencer } from './sequencer.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 type Call = 'ok' | 'reply lost' | 'refused' | 'contention';
 

@@ -11,7 +11,7 @@ import { type Attributes, LIMITS, type Message, messageBytes } from '../core/mes
 import { payloadRef, type PayloadRef, type PayloadStore } from '../payload/payload-store.ts';
 import { decodeMessage, encodeMessage } from '../core/stored-message.ts';
 import { type Delayed, decodeDelayed, payloadOwnerOf, encodeDelayed, taskFor } from './task-body.ts';
-import { checkMessage } from './task-header.ts';
+import { checkMessage } from './task-body-fields.ts';
 import type { Task, TaskQueue } from './task-queue.ts';
 
 export type TaskEncoding = Readonly<{

@@ -4,7 +4,7 @@ import type { CloudTasksClient } from '@google-cloud/tasks';
 import { PermanentError, TransientError } from '../core/errors.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { type CloudTasksOptions, cloudTasksQueue } from './cloud-tasks.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const QUEUE = 'projects/p/locations/l/queues/q';
 const TASK = { name: 'a-name', scheduleTimeMs: Date.UTC(2030, 0, 2), body: Buffer.from('x') };

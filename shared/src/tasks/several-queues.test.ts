@@ -6,7 +6,7 @@ import { virtualClock } from '../testing/virtual-clock.ts';
 import { memoryTasks } from './memory.ts';
 import { severalQueues } from './several-queues.ts';
 import type { CreateLimits, Task, TaskQueue } from './task-queue.ts';
-import { refusal } from '../fixtures/refusal.ts';
+import { refusal } from '../fixtures/option-error.ts';
 
 const queueName = (id: number): string => `projects/p/locations/l/queues/q${id}`;
 const task = (n: number): Task => ({ name: hashOf(String(n)), scheduleTimeMs: 0, body: Buffer.from('x') });

@@ -21,7 +21,7 @@ import {
   readTimeMs,
   unreadableTaskError,
   readInteger,
-} from './task-header.ts';
+} from './task-body-fields.ts';
 import type { Task } from './task-queue.ts';
 
 /** A delayed message, as its task carries it. */

@@ -36,13 +36,13 @@ export {
 export { ExploreError } from './explore/failure.ts';
 export type { GivenMessage } from './explore/messages.ts';
 export type { SearchOptions, SeenOf } from './explore/options.ts';
-export type { HandlerParts } from './explore/play.ts';
+export type { HandlerParts } from './explore/run-in-memory.ts';
 export type { Explored } from './explore/search.ts';
 export type { JobService } from './explore/stages/jobs.ts';
 export type { OutboxContext, OutboxHandler } from './explore/stages/outbox.ts';
 export type { PlainHandler, PlainMessage } from './explore/stages/plain.ts';
 export type { SagaService } from './explore/stages/saga.ts';
-export type { Invariant, Seen } from './explore/verdict.ts';
+export type { Invariant, Seen } from './explore/evaluate-run.ts';
 export { type MemoryPublisher, memoryPublisher } from './memory-publisher.ts';
 export { recorded } from './recorded.ts';
 export { type VirtualClock, virtualClock } from './virtual-clock.ts';

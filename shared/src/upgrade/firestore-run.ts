@@ -16,7 +16,7 @@ import {
 import { forEachAtMost } from '../async/pool.ts';
 import { textOf } from '../core/errors.ts';
 import { boundedCalls } from '../firestore/calls.ts';
-import { checkedFirestore } from '../firestore/copy.ts';
+import { checkedFirestore } from '../firestore/client-sdk.ts';
 import { isWriteRejected } from '../firestore/errors.ts';
 import { limitResults, dataOf, fieldOf } from '../firestore/values.ts';
 import { addProblem, type Kind, UpgradeProblem, type UpgradeReport } from './report.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { actionsOf, lost, type ShownPlan } from './lost.ts';
+import { actionsOf, lost, type ShownPlan } from './plan-changes.ts';
 import { needsProvider } from './google/server.ts';
 import { apply, outputOf, runPlan, showPlan } from './plans.ts';
 import { terraform } from './terraform.ts';

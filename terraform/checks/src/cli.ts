@@ -10,7 +10,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { generatedFiles } from './generate/files.ts';
-import { lost, type ShownPlan } from './lost.ts';
+import { lost, type ShownPlan } from './plan-changes.ts';
 import { readModules } from './module.ts';
 import { digestOfSources, KEPT, planFile, record } from './plans.ts';
 import { withTables } from './tables.ts';

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { fullOnly, type UserProject, userProject, WITH_DOCTOR } from './deploy-command/user-project.ts';
-import { WITH_APP } from './gcloud-project/kinds.ts';
+import { WITH_APP } from './gcloud-project/failure-points.ts';
 import { addVersion, projects, STAND_IN } from './gcloud-project/project.ts';
 import { sha256sum } from './gcloud-project/sha256sum.ts';
 

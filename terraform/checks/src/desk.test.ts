@@ -14,7 +14,7 @@ import { passesLogFilter } from './filters.ts';
 import type { JsonObject } from './module.ts';
 import { accountOf, environmentOf, isWorker, uriOf } from './planned-functions.ts';
 import { KEPT, type Planned, readPlan } from './plans.ts';
-import { opens } from './series.ts';
+import { opens } from './evaluate-alert.ts';
 
 const ROOT = new URL('../../../', import.meta.url);
 const { resources, description } = await readPlan('redis');

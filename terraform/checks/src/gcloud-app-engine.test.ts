@@ -1,7 +1,7 @@
 /** Tests that `deploy/gcloud.sh` changes only the App Engine versions that belong to the republisher. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { addVersion, contents, projects, type Ran } from './gcloud-project/project.ts';
 
 const ARGS = ['--function=later:delay:orders:due', '--app-engine-service=default', '--no-monitoring'];

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/kinds.ts';
+import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/failure-points.ts';
 import { contents, type Projects, projects, type Ran } from './gcloud-project/project.ts';
 
 /** `npm run test:deep` interrupts the script at every kind of command. */

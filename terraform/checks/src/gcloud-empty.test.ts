@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/kinds.ts';
+import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/failure-points.ts';
 import { contents, projects, type Ran } from './gcloud-project/project.ts';
 
 /** `npm run test:deep` interrupts the script at every kind of command. */

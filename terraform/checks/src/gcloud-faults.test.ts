@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { contents, type Faults, projects, type Ran } from './gcloud-project/project.ts';
 
 const ARGS = '--function pay:pipeline:payments:ready --outbox pay:payments --outbox-trigger pay'.split(' ');

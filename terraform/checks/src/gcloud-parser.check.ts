@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { EVERYTHING, WITH_APP } from './gcloud-project/kinds.ts';
+import { EVERYTHING, WITH_APP } from './gcloud-project/failure-points.ts';
 import { projects } from './gcloud-project/project.ts';
 import { googleApis, needsGcloud } from './google/server.ts';
 

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { factsOfDryRun } from './facts/of-commands.ts';
-import { WITH_APIS } from './gcloud-project/kinds.ts';
+import { factsOfDryRun } from './facts/dry-run-facts.ts';
+import { WITH_APIS } from './gcloud-project/failure-points.ts';
 import { type Projects, projects } from './gcloud-project/project.ts';
 import { failure } from './google/call.ts';
 import type { Resources } from './google/cloud.ts';

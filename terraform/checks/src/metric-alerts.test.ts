@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Planned, readPlan } from './plans.ts';
-import { opens, type Series } from './series.ts';
+import { opens, type Series } from './evaluate-alert.ts';
 
 /**
  * The library's gauge definitions. They are imported by path, because the library is not a dependency of this

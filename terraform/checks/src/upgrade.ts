@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GoogleApis } from './google/server.ts';
-import { actionsOf, lost, type ShownPlan } from './lost.ts';
+import { actionsOf, lost, type ShownPlan } from './plan-changes.ts';
 import { folderOf, outputOf, runPlan, showPlan, terraformFor } from './plans.ts';
 import { type Run, type Terraform, TERRAFORM_FOLDER } from './terraform.ts';
 

@@ -1,7 +1,7 @@
 /** Pub/Sub for a chaos run: the emulator, the subscriber that records the outbox's messages, and the timers of sagas. */
 import { type Message, PubSub } from '@google-cloud/pubsub';
 import { startPubsub, systemClock } from 'pubsub-guarantees-emulator';
-import type { Evidence } from './judge.ts';
+import type { Evidence } from './checks.ts';
 import type { Own } from './postgres-pair.ts';
 import { PROJECT } from './workload.ts';
 

@@ -1,6 +1,6 @@
 /** `npm run chaos -- --minutes 10 --seed 1 [--verbose]`. Needs Postgres and mongod. Exits with 1 if a check fails. */
 import { parseArgs } from 'node:util';
-import { judge } from './judge.ts';
+import { judge } from './checks.ts';
 import { runChaos } from './run.ts';
 
 const LEASE_MS = 10_000;

@@ -19,7 +19,7 @@ import {
   selectPostgresRuns,
   type StoredRun,
 } from './crashes.ts';
-import { attributeFaults, type Death, type Evidence, type ProcessFault } from './judge.ts';
+import { attributeFaults, type Death, type Evidence, type ProcessFault } from './checks.ts';
 import { type Network, startNetwork } from './network.ts';
 import { type Own, startPostgresPair } from './postgres-pair.ts';
 import { type Role, TABLES, type WorkerTask } from './workload.ts';

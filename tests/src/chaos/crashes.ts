@@ -4,7 +4,7 @@
  */
 import type { Db } from 'mongodb';
 import type { JobDocument } from '#shared/jobs/mongodb/documents.ts';
-import type { HeldRun } from './judge.ts';
+import type { HeldRun } from './checks.ts';
 
 /** `owner` is the ID of a job worker, and `crashes` counts the job's crashes before this run. */
 export type StoredRun = Omit<HeldRun, 'pid'> & Readonly<{ owner: string; crashes: number }>;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hasMongod } from '../servers/mongodb-server.ts';
 import { postgresBinaries } from '../servers/postgres-server.ts';
-import { type Evidence, judge } from './judge.ts';
+import { type Evidence, judge } from './checks.ts';
 import { runChaos } from './run.ts';
 
 const skip = (postgresBinaries().length === 0 || !hasMongod()) && 'needs postgres and mongod';

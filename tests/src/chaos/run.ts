@@ -4,7 +4,7 @@ import { TransientError } from '#shared/core/errors.ts';
 import type { JobStore, NewJob } from '#shared/jobs/index.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 import { type FaultOptions, injectFaults } from './faults.ts';
-import { describeDeath, type Evidence, isExpectedDeath, judge } from './judge.ts';
+import { describeDeath, type Evidence, isExpectedDeath, judge } from './checks.ts';
 import type { Closable } from './postgres-pair.ts';
 import { jobOf } from './workload.ts';
 

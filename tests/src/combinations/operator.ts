@@ -6,7 +6,7 @@ import { type Description, parseDescription } from '#shared/desk/core/descriptio
 import type { Desk, Stores } from '#shared/desk/core/desk.ts';
 import { parseInput } from '#shared/desk/core/parameters.ts';
 import { readEditedMessage, readDeadLetter } from '#shared/desk/dead-letters/dead-letter.ts';
-import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
+import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
 import { relaunch } from '#shared/desk/dead-letters/relaunch.ts';
 import type { Item } from '#shared/desk/plans/plan.ts';
 import { memoryRecords } from '#shared/fixtures/desk-records.ts';

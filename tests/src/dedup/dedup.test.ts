@@ -13,7 +13,7 @@ import { aContext, aMessage, memoryLog } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { memoryClaims, memoryDocuments } from '#shared/dedup/memory.ts';
 import type { DedupOptions } from '#shared/dedup/settings.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 type Options = Partial<DedupOptions> & { store?: ClaimStore };
 

@@ -18,8 +18,8 @@ import { silent } from '#shared/core/log.ts';
 import { firestoreOutbox } from '#shared/outbox/firestore/index.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
-import { awake } from '../servers/awake.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
+import { awake } from '../servers/active-time-clock.ts';
 import { watchSelected } from '../servers/firestore-client.ts';
 
 type Server = Readonly<{ address: string; close(): Promise<void> }>;

@@ -7,7 +7,7 @@ import { codeOf } from '#shared/core/errors.ts';
 import { claimed, request } from '#shared/contracts/dedup/store.ts';
 import { isWriteRejected } from '#shared/firestore/errors.ts';
 import { firestoreClaims } from '#shared/dedup/firestore/index.ts';
-import { documentTurns } from '#shared/firestore/turns.ts';
+import { documentTurns } from '#shared/firestore/batched-documents.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 

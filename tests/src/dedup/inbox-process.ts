@@ -8,7 +8,7 @@ import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
 import type { InboxHandler } from '#shared/dedup/inbox/run.ts';
 import { type Named, placesOf } from '../engine/places.ts';
 import { type Process, startProcess } from '#shared/testing/engine/process.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 
 /** The names of the requests to the inbox's document store. */
 export const INBOX_REQUESTS = [

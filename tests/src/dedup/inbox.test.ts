@@ -14,7 +14,7 @@ import { relay } from '#shared/outbox/relay.ts';
 import type { Publisher } from '#shared/publish/publisher.ts';
 import { aContext, aMessage, memoryLog } from '#shared/fixtures/deliveries.ts';
 import { pausable } from '#shared/testing/engine/pausable.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 const said = (outcome: Outcome): string => (outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error));
 const aLetter = (text: string): OutgoingMessage => ({ topic: 't', data: Buffer.from(text), attributes: {} });

@@ -19,11 +19,11 @@ import { supervise } from '#shared/fixtures/supervisor.ts';
 import { cycleFaults, type NetworkFault } from '#shared/testing/engine/faults.ts';
 import { plannedDeaths } from '../engine/places.ts';
 import { type Process, startProcess } from '#shared/testing/engine/process.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 import { aContext, aMessage } from '#shared/fixtures/deliveries.ts';
 import { faultyDocuments } from './fixture.ts';
 import { type Violation, watch } from './invariants.ts';
-import { type Call, type Place, siteOf } from './places.ts';
+import { type Call, type Place, siteOf } from './await-sites.ts';
 import { type Recorded, recorded } from './recorded.ts';
 import type { Schedule } from './schedule.ts';
 

@@ -1,6 +1,6 @@
 /** Checks the deduplication invariants on random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
-import { everyPlace } from './places.ts';
+import { everyPlace } from './await-sites.ts';
 import { asBuilt, play } from './play.ts';
 import { schedules } from './schedule.ts';
 

@@ -7,7 +7,7 @@ import { storeUnavailable } from '#shared/core/errors.ts';
 import { dedup } from '#shared/dedup/dedup.ts';
 import { type ClaimRows, rowClaims } from '#shared/dedup/row-claims.ts';
 import { send } from '#shared/testing/engine/faults.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 import type { Invariant } from './invariants.ts';
 import { type Deaths, type Kind, playOver, STORE_TIMEOUT_MS, type Way } from './play.ts';
 import type { Recorded } from './recorded.ts';

@@ -1,6 +1,6 @@
 /** Checks the deduplication invariants of the row-based store on random schedules, in worker threads. */
 import { asThread, type Runs, search, type Searched, searchInThreads } from '../engine/search.ts';
-import { everyPlace, type Place } from './places.ts';
+import { everyPlace, type Place } from './await-sites.ts';
 import { playRows, rowsAsBuilt } from './row-play.ts';
 import { schedules } from './schedule.ts';
 

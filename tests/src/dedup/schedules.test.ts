@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
-import { everyPlace } from './places.ts';
+import { everyPlace } from './await-sites.ts';
 import { prove } from './proof.ts';
 
 /** `npm run test:deep` runs 3,000 schedules, and requires a crash at every await. */

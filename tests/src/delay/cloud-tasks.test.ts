@@ -12,7 +12,7 @@ import { cloudTasksClient, cloudTasksQueue, timestampOf } from '#shared/tasks/cl
 import { taskCreator } from '#shared/tasks/cloud-tasks-grpc.ts';
 import { cloudTasksQueue as queueOver } from '#shared/tasks/cloud-tasks-queue.ts';
 import type { Task } from '#shared/tasks/task-queue.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 const LOCATION = 'projects/demo-project/locations/us-central1';
 const QUEUE = `${LOCATION}/queues/delay-queue`;

@@ -25,7 +25,7 @@ import { virtualClock } from '#shared/testing/virtual-clock.ts';
 import { delay } from '#shared/delay/delay.ts';
 import { memoryTasks } from '#shared/tasks/memory.ts';
 import { republish } from '#shared/delay/republish.ts';
-import type { TaskAnswer } from '#shared/delay/task-answer.ts';
+import type { TaskAnswer } from '#shared/delay/task-response.ts';
 
 const TOPIC = 'projects/p/topics/out';
 const MINUTE_MS = 60_000;

@@ -22,7 +22,7 @@ import { ack, deadLetter } from '#shared/core/outcome.ts';
 import { defineSaga } from '#shared/sagas/definition.ts';
 import { EDITOR } from '#shared/fixtures/desk-world.ts';
 import { timelineOf } from '#shared/fixtures/desk-timeline.ts';
-import { type Posted, stage } from '#shared/fixtures/saga-stage.ts';
+import { type Posted, stage } from '#shared/fixtures/saga-harness.ts';
 import { postgresGround } from '../sagas/postgres-ground.ts';
 import { hasMongod, NO_MONGOD, startMongodb } from '../servers/mongodb-server.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';

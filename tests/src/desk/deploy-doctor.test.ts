@@ -5,7 +5,7 @@ import { doctorAfterDeploy } from '#shared/cli/deploy-doctor.ts';
 import { diagnose } from '#shared/desk/diagnosis/doctor.ts';
 import { unavailable } from '#shared/firestore/errors.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
-import { type Change, deploymentAfter, NOW } from './google-answers.ts';
+import { type Change, deploymentAfter, NOW } from './google-responses.ts';
 
 const indexesIn =
   (state: string): Change =>

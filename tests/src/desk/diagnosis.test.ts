@@ -13,7 +13,7 @@ import { storeUnavailable } from '#shared/core/errors.ts';
 import { deskWorld } from '#shared/fixtures/desk-world.ts';
 import { notMigratedError, withMigrationCheck } from '#shared/core/unmigrated.ts';
 import { assertDescribed, NO_DOCUMENTS } from './discovery.ts';
-import { type Change, deploymentAfter, NOW } from './google-answers.ts';
+import { type Change, deploymentAfter, NOW } from './google-responses.ts';
 
 const without =
   (field: string): Change =>

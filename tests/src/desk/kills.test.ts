@@ -15,7 +15,7 @@ import { sweepPlans } from '#shared/desk/actions/plan-engine.ts';
 import type { PlanReport } from '#shared/desk/actions/plan-report.ts';
 import type { AuditRecord } from '#shared/desk/core/audit.ts';
 import { parseDescription } from '#shared/desk/core/description.ts';
-import { keepDeadLetters } from '#shared/desk/dead-letters/keep.ts';
+import { keepDeadLetters } from '#shared/desk/dead-letters/store-dead-letters.ts';
 import { openDesk } from '#shared/desk/firestore.ts';
 import { perform } from '#shared/desk/perform.ts';
 import { aMessage } from '#shared/fixtures/deliveries.ts';

@@ -22,7 +22,7 @@ import { outbox } from '#shared/outbox/outbox.ts';
 import { relay } from '#shared/outbox/relay.ts';
 import { firestoreCounters } from '#shared/sequence/firestore.ts';
 import { hasRedisServer, startRedis } from '../dedup/redis-server.ts';
-import { descriptionOf, healthyWorld } from './google-answers.ts';
+import { descriptionOf, healthyWorld } from './google-responses.ts';
 
 const redis = hasRedisServer() ? await startRedis() : undefined;
 const redisUrl = `redis://127.0.0.1:${redis?.port}`;

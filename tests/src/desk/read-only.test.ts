@@ -13,7 +13,7 @@ import { openDesk } from '#shared/desk/firestore.ts';
 import { memoryRecords } from '#shared/fixtures/desk-records.ts';
 import { ACTIONS, perform } from '#shared/desk/perform.ts';
 import { silent } from '#shared/core/log.ts';
-import { descriptionOf, healthyWorld } from './google-answers.ts';
+import { descriptionOf, healthyWorld } from './google-responses.ts';
 
 const caller = 'serviceAccount:desk@shop.iam.gserviceaccount.com';
 const stack = await startStack({ caller });

@@ -8,7 +8,7 @@ import { type Clock, sleep } from '#shared/core/clock.ts';
 import type { Handler } from '#shared/core/handler.ts';
 import { identifierHash } from '#shared/core/hash.ts';
 import { type LogFields, silent } from '#shared/core/log.ts';
-import { checkPromises } from './promises.ts';
+import { checkPromises } from './invariants.ts';
 import { MAX_ATTEMPTS, refOf, type Schedule } from './schedule.ts';
 import { simulate } from './simulation.ts';
 

@@ -5,7 +5,7 @@
 import { storeUnavailable } from '#shared/core/errors.ts';
 import type { StreamAdmin, StreamStore } from '#shared/order/stream-store.ts';
 import type { Process } from '#shared/testing/engine/process.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 
 export type Store = StreamStore & StreamAdmin;
 type Method = Exclude<keyof Store, 'maxHeldBytes'>;

@@ -12,7 +12,7 @@ import { heldAs, newStream, patchOf } from '#shared/fixtures/stream-samples.ts';
 import { firestoreStreams } from '#shared/order/firestore/index.ts';
 import { newStreamState, type StreamFields } from '#shared/order/stream-state.ts';
 import type { HeldMessage, StreamAdmin, StreamRef, StreamStore } from '#shared/order/stream-store.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 const FRESH = newStreamState(1);
 

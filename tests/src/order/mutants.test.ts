@@ -14,7 +14,7 @@ import { bench, CONSUMER, messageOf, SOURCE } from './bench.ts';
 import type { Store } from './faulty-store.ts';
 import * as mutations from './mutation.ts';
 import type { Mutation } from './mutation.ts';
-import { checkPromises } from './promises.ts';
+import { checkPromises } from './invariants.ts';
 import { contextFor, RACING, type Schedule } from './schedule.ts';
 import { simulate } from './simulation.ts';
 

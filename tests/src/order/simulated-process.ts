@@ -12,7 +12,7 @@ import type { Behaviour } from './checking-handler.ts';
 import { forwardingHandler } from './checking-topic.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
 import { faultyStore, lost, type Request } from './faulty-store.ts';
-import { deadLetterPublisher, outbox, payloadStore } from './neighbours.ts';
+import { deadLetterPublisher, outbox, payloadStore } from './simulated-ports.ts';
 import { MAX_ATTEMPTS, SOURCE } from './schedule.ts';
 import { messageOf, type Sent } from './traffic.ts';
 import type { World } from './world.ts';

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Mutation } from './mutation.ts';
-import { checkPromises } from './promises.ts';
+import { checkPromises } from './invariants.ts';
 import { RACING, type Schedule } from './schedule.ts';
 import { simulate, type Simulated } from './simulation.ts';
 import { diedEverywhere } from '../engine/died-everywhere.ts';

@@ -16,7 +16,7 @@ import type { Duration } from '#shared/core/duration.ts';
 import { dedup } from '#shared/dedup/dedup.ts';
 import { memoryClaims } from '#shared/dedup/memory.ts';
 import { memoryStreams } from '#shared/order/memory.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 test('the same sequenceKey on two subscriptions forms two independent streams', async () => {
   const { worker, runs } = bench();

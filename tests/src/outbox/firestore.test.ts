@@ -19,7 +19,7 @@ import { relay } from '#shared/outbox/relay.ts';
 import { message } from './world.ts';
 import { countOperations, loseReply, watchSelected } from '../servers/firestore-client.ts';
 import { clientOf, firestoreServers, type OpenedFirestore } from '../servers/firestore-servers.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 const servers = firestoreServers('enforce');
 

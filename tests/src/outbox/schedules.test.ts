@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
-import { proveTold } from './told-proof.ts';
+import { proveTold } from './trigger-proof.ts';
 
 /** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;

@@ -12,7 +12,7 @@ import { bytesOf, payloadStoreContract } from '#shared/contracts/payload/store.t
 import { firestorePayloads } from '#shared/payload/firestore/index.ts';
 import { GRACE_MS, UNFINISHED_MS } from '#shared/payload/payload-store.ts';
 import { opened, type Opened } from './firestore-store.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 import { followReads } from '../servers/firestore-client.ts';
 
 const LARGE = 10_150_000;

@@ -7,7 +7,7 @@ import { Client, Pool } from 'pg';
 import { until } from 'pubsub-guarantees-emulator';
 import { silent } from '#shared/core/log.ts';
 import { outbox } from '#shared/outbox/outbox.ts';
-import { backendReaper, tagStatement } from '#shared/postgres/abandoned.ts';
+import { backendReaper, tagStatement } from '#shared/postgres/backend-reaper.ts';
 import { connectionsOf } from '#shared/postgres/connection.ts';
 import { listenForNotifications } from '#shared/postgres/listen.ts';
 import { inTransaction } from '#shared/postgres/transaction.ts';

@@ -14,7 +14,7 @@ import {
   type PubsubPublisherOptions,
 } from '#shared/publish/pubsub.ts';
 import { publishError } from '#shared/publish/pubsub-errors.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 import { virtualClock } from '#shared/testing/virtual-clock.ts';
 
 const { PublishRequest, PublishResponse } = protos.google.pubsub.v1;

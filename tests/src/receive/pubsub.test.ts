@@ -12,7 +12,7 @@ import { pubsubPublisher } from '#shared/publish/pubsub.ts';
 import { checkNode } from '#shared/google/pubsub-start.ts';
 import { receive, type ReceiveOptions } from '#shared/receive/pubsub.ts';
 import { ackOrNack } from '#shared/receive/pubsub-message.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 // Otherwise the client probes for Google's metadata server and logs a warning.
 process.env['METADATA_SERVER_DETECTION'] = 'none';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Firestore } from '@google-cloud/firestore';
 import { defineSaga } from '#shared/sagas/definition.ts';
-import { stage } from '#shared/fixtures/saga-stage.ts';
+import { stage } from '#shared/fixtures/saga-harness.ts';
 import { firestoreGround } from './firestore-ground.ts';
 
 type Counts = { reads: number; writes: number; deletes: number };

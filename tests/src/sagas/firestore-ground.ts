@@ -6,7 +6,7 @@ import { firestoreInbox } from '#shared/dedup/firestore/index.ts';
 import { clientOf } from '../servers/firestore-servers.ts';
 import { firestoreSagas, firestoreStepRecords, firestoreTraces } from '#shared/sagas/firestore/index.ts';
 import { stepRecordId } from '#shared/sagas/step-records.ts';
-import type { Ground } from '#shared/fixtures/saga-ground.ts';
+import type { Ground } from '#shared/fixtures/saga-stores.ts';
 
 export async function firestoreGround(
   settings?: Settings,

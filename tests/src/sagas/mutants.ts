@@ -7,7 +7,7 @@ import { ack } from '#shared/core/outcome.ts';
 import { type Instance, isPastPointOfNoReturn, awaitedActionOf } from '#shared/sagas/instance.ts';
 import { answering, finding, hearing, mapPlan, mapSteps, notKeeping, planning } from './mutations.ts';
 import type { Way } from './play.ts';
-import type { Invariant } from './promises.ts';
+import type { Invariant } from './invariants.ts';
 
 export type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
 export const mutants: readonly Mutant[] = [

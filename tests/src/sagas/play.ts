@@ -37,10 +37,10 @@ import { supervise } from '#shared/fixtures/supervisor.ts';
 import { cycleFaults, type NetworkFault, send } from '#shared/testing/engine/faults.ts';
 import { type Named, placesOf, plannedDeaths } from '../engine/places.ts';
 import { startProcess } from '#shared/testing/engine/process.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 import { atService, inStore, newEffects } from './participants.ts';
 import { behaviourOf, definitionOf, type Fate, type SagaSchedule } from './program.ts';
-import { type Violation, violationsOf } from './promises.ts';
+import { type Violation, violationsOf } from './invariants.ts';
 import { watchedStore } from './watched-store.ts';
 
 /** The behavior that a mutant replaces. */

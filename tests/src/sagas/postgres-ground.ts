@@ -9,7 +9,7 @@ import {
   postgresTraces,
 } from '#shared/sagas/postgres/index.ts';
 import { stepRecordId } from '#shared/sagas/step-records.ts';
-import type { Ground } from '#shared/fixtures/saga-ground.ts';
+import type { Ground } from '#shared/fixtures/saga-stores.ts';
 import { type OpenInbox, openInbox } from '../dedup/postgres-inbox.ts';
 import type { RunningPostgres } from '../servers/postgres-server.ts';
 

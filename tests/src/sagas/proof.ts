@@ -4,7 +4,7 @@ import { asThread, type Runs, search, type Searched, searchInThreads } from '../
 import type { Mutant } from './mutants.ts';
 import { deathSites, playSagas, type Way } from './play.ts';
 import { calm, type SagaSchedule, schedulesOf } from './program.ts';
-import type { Violation } from './promises.ts';
+import type { Violation } from './invariants.ts';
 
 /** The runs to perform. With `forgets`, step records are lost. */
 export type Task = Runs & Readonly<{ forgets?: true }>;

@@ -2,7 +2,7 @@
 import type { MemoryTransaction } from '#shared/dedup/inbox/memory.ts';
 import type { Instance } from '#shared/sagas/instance.ts';
 import type { SagaStore } from '#shared/sagas/saga-store.ts';
-import type { Violation } from './promises.ts';
+import type { Violation } from './invariants.ts';
 
 /**
  * Reports a violation if a command is resent before its wait has passed, counted from the commit of its previous send.

@@ -11,7 +11,7 @@ import { fire, markDelivered } from '#shared/schedules/decide.ts';
 import { entryId } from '#shared/schedules/entry.ts';
 import { firestoreLedger } from '#shared/schedules/firestore/index.ts';
 import { schedules } from '#shared/schedules/schedules.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 import { CONSUMER, play, SOURCE, START } from './play.ts';
 
 const servers = firestoreServers('enforce');

@@ -14,7 +14,7 @@ import type { Ledger } from '#shared/schedules/ledger.ts';
 import type { MemoryLedger } from '#shared/schedules/memory.ts';
 import { play, type PlayOptions, reasonOf, START } from './play.ts';
 import { faultsByCall, send } from '#shared/testing/engine/faults.ts';
-import { through } from '#shared/fixtures/through.ts';
+import { through } from '#shared/fixtures/simulated-port.ts';
 import { arrivalsOf, type Op, type Port, type Program, sentAt } from './programs.ts';
 
 export type Write = Readonly<{

@@ -8,7 +8,7 @@ import { deadLettering } from '#shared/dead-letter/dead-lettering.ts';
 import { anEntry } from '#shared/contracts/schedules/store.ts';
 import { markDelivered } from '#shared/schedules/decide.ts';
 import { play, reasonOf, SOURCE, START, TOPIC } from './play.ts';
-import { refusal } from '#shared/fixtures/refusal.ts';
+import { refusal } from '#shared/fixtures/option-error.ts';
 
 const KEY = 'order/1';
 

@@ -21,7 +21,7 @@ import { orchestrator } from '#shared/sagas/orchestrator.ts';
 import { done, participant, refused, undone } from '#shared/sagas/participant.ts';
 import { sweepSagas } from '#shared/sagas/sweep.ts';
 import { memoryTasks } from '#shared/tasks/memory.ts';
-import { memoryGround } from '#shared/fixtures/saga-ground.ts';
+import { memoryGround } from '#shared/fixtures/saga-stores.ts';
 import { registerSdk } from './sdk.ts';
 
 const TRACE = 'a'.repeat(32);

@@ -1,7 +1,7 @@
 /** `deploy --destroy`: lists what is lost and what stays, asks for the project ID, and removes the deployment. */
-import { promptLine } from './ask.ts';
+import { promptLine } from './prompt.ts';
 import type { Deployer, Removal, DeployTarget } from './deployer.ts';
-import { print } from './tool.ts';
+import { print } from './run-tool.ts';
 
 /** The descriptions for `Removal.kept` that Terraform and gcloud deployments share. */
 export const RETAINED_DESCRIPTIONS = {

@@ -1,6 +1,6 @@
 /** Reads and changes a Google project through gcloud. */
 import { isToolkitVersion } from './app-engine.ts';
-import { runTool } from './tool.ts';
+import { runTool } from './run-tool.ts';
 
 /** gcloud exits with 1 for every error, so only the text shows that a resource, or a region of an API, is missing. */
 const NOT_FOUND_PATTERN = /not[ _]found|not a valid location|does not contain an App Engine application/i;

@@ -19,10 +19,10 @@ import {
   variablesOf,
 } from './gcloud-inventory.ts';
 import { BUILD_ACCOUNT, type ResourceNames, namesOf, topicsOf } from './gcloud-names.ts';
-import { checkLocationUnchanged, deleteLocationRecord, hasLocationRecord } from './gcloud-place.ts';
+import { checkLocationUnchanged, deleteLocationRecord, hasLocationRecord } from './gcloud-location-record.ts';
 import { GcloudProject } from './gcloud-project.ts';
 import { compareLayouts } from './losses.ts';
-import { print, runTool } from './tool.ts';
+import { print, runTool } from './run-tool.ts';
 
 type Config = DeployTarget['config'];
 

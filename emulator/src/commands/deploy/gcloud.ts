@@ -18,12 +18,12 @@ import {
   regionOf,
   rejectTerraform,
 } from './gcloud-inventory.ts';
-import { checkLocationUnchanged, recordLocation } from './gcloud-place.ts';
+import { checkLocationUnchanged, recordLocation } from './gcloud-location-record.ts';
 import { GcloudProject } from './gcloud-project.ts';
 import { proposeRemoval } from './gcloud-removal.ts';
 import { compareLayouts } from './losses.ts';
 import { checkRegion, type ListLocations } from './regions.ts';
-import { print, runTool } from './tool.ts';
+import { print, runTool } from './run-tool.ts';
 
 /** `deploy` prints the warnings about the config file itself, so the script must not repeat them. */
 const CONFIG_CHECKED_ENV = { GUARANTEES_CONFIG_CHECKED: 'yes' };

@@ -11,7 +11,7 @@ import {
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';
-import { promptLine } from './ask.ts';
+import { promptLine } from './prompt.ts';
 import { findDefaultCredentials } from './credentials.ts';
 import type { DeployResult, Proposal, DeployTarget } from './deployer.ts';
 import { destroy } from './destroy.ts';
@@ -20,7 +20,7 @@ import { type Loss, requireNoLoss } from './losses.ts';
 import { findLosses, type Plan } from './plan.ts';
 import { checkRegion } from './regions.ts';
 import { TERRAFORM } from './terraform.ts';
-import { print, shortPath } from './tool.ts';
+import { print, shortPath } from './run-tool.ts';
 
 export type DeployOptions = Readonly<{
   config?: string;

@@ -12,7 +12,7 @@ import { GoogleProject } from './google-project.ts';
 import { describeResource, nameOf, pendingChanges, type Plan, withCounts } from './plan.ts';
 import { TerraformRoot } from './terraform-root.ts';
 import { locateState, type StateResource, valuesOf } from './terraform-state.ts';
-import { print } from './tool.ts';
+import { print } from './run-tool.ts';
 
 /**
  * Terraform only drops these types from its state. `apply` deletes the database and the App Engine service itself,

@@ -12,7 +12,7 @@ import {
   type StateLocation,
   type StateResource,
 } from './terraform-state.ts';
-import { print, runTool, shortPath } from './tool.ts';
+import { print, runTool, shortPath } from './run-tool.ts';
 
 /** A database has 49 field settings that take minutes each. Terraform's default would apply ten at a time. */
 const PARALLELISM = 64;

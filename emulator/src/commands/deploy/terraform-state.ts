@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, parse, resolve } from 'node:path';
 import { readText } from '../../input/index.js';
-import { shortPath } from './tool.ts';
+import { shortPath } from './run-tool.ts';
 
 export type StateLocation = Readonly<{
   /** The Terraform code that selects the backend. */

@@ -17,7 +17,7 @@ import { estimateMinutes } from './terraform-progress.ts';
 import { applyWithinQuotas } from './terraform-retry.ts';
 import { TerraformRoot } from './terraform-root.ts';
 import { describeState, locateState, type StateResource, valuesOf } from './terraform-state.ts';
-import { print } from './tool.ts';
+import { print } from './run-tool.ts';
 
 export const TERRAFORM: Deployer = {
   hasCredentials: () => findTerraformCredentials() !== undefined,

@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { systemClock } from 'pubsub-guarantees';
 import { progressOn } from '../../demo/progress.ts';
-import { holds, judge } from './judge.ts';
+import { holds, judge } from './check-effects.ts';
 import type { RunFacts } from './run.ts';
 
 const USAGE = `npm run demo:saga -- [options]

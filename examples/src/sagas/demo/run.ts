@@ -16,7 +16,7 @@ import { type Counted, countEffects } from '../effects.ts';
 import { foodOrder } from '../food-order.ts';
 import { type Processes, startParticipants } from '../processes.ts';
 import { createTopics, ORCHESTRATOR, PARTICIPANTS, sagaTopic } from '../topology.ts';
-import type { Ended } from './judge.ts';
+import type { Ended } from './check-effects.ts';
 import { type Placed, placed } from './orders.ts';
 
 const VICTIMS = [ORCHESTRATOR, ...PARTICIPANTS] as const;

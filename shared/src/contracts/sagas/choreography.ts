@@ -9,7 +9,7 @@ import type { Handler } from '../../core/handler.ts';
 import type { OutgoingMessage } from '../../core/message.ts';
 import { ack } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { Ground } from '../../fixtures/saga-ground.ts';
+import type { Ground } from '../../fixtures/saga-stores.ts';
 import { inTransaction } from '../../fixtures/saga-samples.ts';
 import { correlated, type CorrelatedHandler } from '../../sagas/correlated.ts';
 import { sagaTraces, type TraceNode } from '../../sagas/traces.ts';

@@ -9,8 +9,8 @@ import { orchestrator } from '../../sagas/orchestrator.ts';
 import { outsideParticipant } from '../../sagas/outside-participant.ts';
 import { done } from '../../sagas/participant.ts';
 import { publishing } from '../../publish/publishing.ts';
-import type { Ground } from '../../fixtures/saga-ground.ts';
-import { stage } from '../../fixtures/saga-stage.ts';
+import type { Ground } from '../../fixtures/saga-stores.ts';
+import { stage } from '../../fixtures/saga-harness.ts';
 
 type Order = Readonly<{ id: string }>;
 

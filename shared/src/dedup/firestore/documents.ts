@@ -9,9 +9,9 @@ import type { ClaimRequest } from '../claim-store.ts';
 import type { ClaimDocuments, ClaimRecord, ClaimWrite, FoundClaim, WriteResult } from '../document-claims.ts';
 import { isWriteRejected, unavailable } from '../../firestore/errors.ts';
 import { versionPrecondition, isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.ts';
-import { documentTurns } from '../../firestore/turns.ts';
+import { documentTurns } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
-import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
+import { type FirestoreSdk, sdkOf } from '../../firestore/client-sdk.ts';
 
 /** Format of the documents. */
 const VERSION = 1;

@@ -11,7 +11,7 @@
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { documentInbox, type InboxDocuments } from '../inbox/documents.ts';
 import { versionPrecondition } from '../../firestore/timestamps.ts';
 import { completionOf, firestoreDocuments } from './documents.ts';

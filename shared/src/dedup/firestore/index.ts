@@ -6,7 +6,7 @@
 import type { Firestore } from '@google-cloud/firestore';
 import { type Clock, systemClock } from '../../core/clock.ts';
 import { type Duration, toMilliseconds } from '../../core/duration.ts';
-import { checkedFirestore } from '../../firestore/copy.ts';
+import { checkedFirestore } from '../../firestore/client-sdk.ts';
 import { checkOptions, clock as aClock, durationFrom, text } from '../../core/options.ts';
 import type { ClaimStore } from '../claim-store.ts';
 import { documentClaims } from '../document-claims.ts';

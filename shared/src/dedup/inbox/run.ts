@@ -24,7 +24,7 @@ import { rowCollector } from './outbox-rows.ts';
 import { reasonNotToStart } from '../run-claimed.ts';
 import type { DedupSettings } from '../settings.ts';
 import { inTime, unlessAborted } from '../../async/time-limit.ts';
-import { withReplyTimeout } from './silence-limit.ts';
+import { withReplyTimeout } from './reply-timeout.ts';
 
 /** The context of a handler in the inbox, with the transaction that also records its message as done. */
 export type InboxContext<Tx> = Context &

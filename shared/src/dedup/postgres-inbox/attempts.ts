@@ -7,7 +7,7 @@ import { ConfigError, textOf, TransientError } from '../../core/errors.ts';
 import type { PostgresOutbox } from '../../outbox/postgres/index.ts';
 import type { Connections, Statement } from '../../postgres/connection.ts';
 import { isCausedBy, isRetryable, translateError } from '../../postgres/errors.ts';
-import { createHandlerTransaction } from '../../postgres/lent-transaction.ts';
+import { createHandlerTransaction } from '../../postgres/handler-transaction.ts';
 import { asQueries } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import type { Completion, InboxStore } from '../inbox/store.ts';

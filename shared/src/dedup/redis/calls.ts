@@ -6,7 +6,7 @@
  */
 import type { Cluster, Redis } from 'ioredis';
 import { budget } from '../../async/time-limit.ts';
-import { tickBatch } from '../../async/turn-batch.ts';
+import { tickBatch } from '../../async/tick-batch.ts';
 import { type Clock, sleep } from '../../core/clock.ts';
 import { storeUnavailable, textOf, TransientError } from '../../core/errors.ts';
 import type { Script } from './scripts.ts';

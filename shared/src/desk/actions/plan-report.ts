@@ -1,5 +1,5 @@
 /** The report of a plan: its state, its dry run and one page of its items. */
-import { truncateText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/truncate-text.ts';
 import { type Actor, canSeeData } from '../core/action.ts';
 import { inputText } from '../core/audit.ts';
 import type { Desk } from '../core/desk.ts';

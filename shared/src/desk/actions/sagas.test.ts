@@ -4,9 +4,9 @@ import { sleep } from '../../core/clock.ts';
 import { defineSaga, type SagaDefinition } from '../../sagas/definition.ts';
 import { timelineOf } from '../../fixtures/desk-timeline.ts';
 import { deskWorld, EDITOR, topicOf } from '../../fixtures/desk-world.ts';
-import { memoryGround } from '../../fixtures/saga-ground.ts';
-import { stage } from '../../fixtures/saga-stage.ts';
-import { readMenuCounts } from '../attention.ts';
+import { memoryGround } from '../../fixtures/saga-stores.ts';
+import { stage } from '../../fixtures/saga-harness.ts';
+import { readMenuCounts } from '../menu-counts.ts';
 import { perform } from '../perform.ts';
 import { progressOf } from '../plans/plan.ts';
 

@@ -5,7 +5,7 @@
  * record whose outcome is still `started` belongs to a process that died or lost its store. Records never expire.
  */
 import { randomUUID } from 'node:crypto';
-import { truncateText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/truncate-text.ts';
 import { codeOf, storeUnavailable, textOf } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { action, type Actor, canSeeData } from './action.ts';

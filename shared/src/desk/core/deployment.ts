@@ -12,7 +12,7 @@ import type { CounterStart } from '../../order/options.ts';
 import type { StreamAdmin, StreamStore } from '../../order/stream-store.ts';
 import type { LatestStore } from '../../policies/latest/store.ts';
 import type { Ledger } from '../../schedules/ledger.ts';
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 import type { DescribedFunction, Description } from './description.ts';
 import type { Cloud } from './cloud.ts';
 

@@ -6,7 +6,7 @@ import { parseDuration } from '../../core/duration.ts';
 import { ConfigError } from '../../core/errors.ts';
 import { byteLength } from '../../core/message.ts';
 import * as is from '../../core/options.ts';
-import { formatValue } from '../../core/shown-value.ts';
+import { formatValue } from '../../core/format-value.ts';
 import { parseTimestamp } from '../../core/timestamp.ts';
 
 /** One input of an action. */

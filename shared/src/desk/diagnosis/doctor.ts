@@ -4,7 +4,7 @@
  * Neither case stops the other checks.
  */
 import { textOf } from '../../core/errors.ts';
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 import { ACCESS_CHECKS } from './checks/access.ts';
 import {
   markAsPending,

@@ -3,7 +3,7 @@
  * project was active in gcloud: https://cloud.google.com/docs/quotas/quota-project
  */
 import { unlessAborted } from '../../async/time-limit.ts';
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 import { reasonsOf, type Send } from './rest-cloud.ts';
 
 const QUOTA_PROJECT_HEADER = 'x-goog-user-project';

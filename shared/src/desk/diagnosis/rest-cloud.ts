@@ -3,7 +3,7 @@
  * a table of URLs replaces several client libraries.
  */
 import { storeUnavailable } from '../../core/errors.ts';
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 import type { Cloud, FailingMessage, Period, Point, Resources, SeriesName } from '../core/cloud.ts';
 import { idOf, notReadableError, serviceDisabledError } from '../core/deployment.ts';
 

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { forEachAtMost } from '../../async/pool.ts';
-import { truncateText } from '../../dead-letter/cut-text.ts';
+import { truncateText } from '../../dead-letter/truncate-text.ts';
 import { PermanentError, storeUnavailable } from '../../core/errors.ts';
 import { compareVersions } from '../../schedules/entry.ts';
 import { type Actor, hasRole, canSeeData } from '../core/action.ts';

@@ -11,7 +11,7 @@
 import { type Clock, sleep } from '../../core/clock.ts';
 import type { Transaction } from '../../postgres/begin.ts';
 import type { PostgresQueries, Statement } from '../../postgres/connection.ts';
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 
 export type Heartbeat = Readonly<{
   /** For the handler's statements. */

@@ -31,7 +31,7 @@ import { startHeartbeat } from './heartbeat.ts';
 import { jobJsonOf } from './json.ts';
 import { claimLevels } from './levels.ts';
 import { createOperations } from './operations.ts';
-import { jobsMigrationPlan } from './plan.ts';
+import { jobsMigrationPlan } from './migrations.ts';
 import { createRecurrenceOperations } from './recurrences.ts';
 import { createRescue } from './rescue.ts';
 import { claimedJobSql } from './statements.ts';

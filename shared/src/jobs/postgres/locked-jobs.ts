@@ -2,7 +2,7 @@
  * Keeps one locked row from blocking a worker. An exchange is a single statement, so a transaction that holds the row of
  * one running job, such as an uncommitted `cancel_job`, would otherwise stop all renewals, settlements and claims.
  */
-import { propertyOf } from '../../core/shown-value.ts';
+import { propertyOf } from '../../core/format-value.ts';
 import type { Statement } from '../../postgres/connection.ts';
 import type { JobStore } from '../job-store.ts';
 

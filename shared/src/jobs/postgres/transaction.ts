@@ -13,7 +13,7 @@ import {
 } from '../../postgres/caller-transaction.ts';
 import { jsonOf, type Statement } from '../../postgres/connection.ts';
 import { isResultUnknown, translateError } from '../../postgres/errors.ts';
-import { createHandlerTransaction } from '../../postgres/lent-transaction.ts';
+import { createHandlerTransaction } from '../../postgres/handler-transaction.ts';
 import { statementIn, transactionIdOf } from '../../postgres/statements.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import {

@@ -11,7 +11,7 @@ import type { PayloadRef } from '../../payload/payload-store.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { STREAM_FORMAT, type StreamPatch, type StreamState } from '../stream-state.ts';
 import type { HeldMessage, ListedStream, StreamRef } from '../stream-store.ts';
-import type { FirestoreSdk } from '../../firestore/copy.ts';
+import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 import { isTimestamp } from '../../firestore/timestamps.ts';
 
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;

@@ -20,7 +20,7 @@ import type { Firestore } from '@google-cloud/firestore';
 import { boundedCalls, type CallOptions, CALL_SHAPE } from '../../firestore/calls.ts';
 import { isPreconditionFailure } from '../../firestore/errors.ts';
 import { checkOptions, text, integer } from '../../core/options.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { oldStreams } from '../../firestore/unmigrated.ts';
 import { limitResults, countMatches, dataOf } from '../../firestore/values.ts';
 import { hashOf } from '../../core/hash.ts';

@@ -12,7 +12,7 @@ import { selectFields } from '../../firestore/select.ts';
 import { limitResults, countMatches } from '../../firestore/values.ts';
 import { millisOf, toSortableTime, timePartOf } from './documents.ts';
 import type { ListedState, StreamQuery } from '../stream-store.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 
 type DocumentPage = Readonly<{
   documents: readonly QueryDocumentSnapshot[];

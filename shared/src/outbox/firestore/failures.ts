@@ -5,7 +5,7 @@ import { selectFields } from '../../firestore/select.ts';
 import { limitResults, fieldOf } from '../../firestore/values.ts';
 import { reopenedFields } from './rows.ts';
 import type { RowFailure, RelayStore } from '../outbox-store.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 
 export function firestoreFailures(
   firestore: Firestore,

@@ -9,7 +9,7 @@ import { versionPrecondition, createConditionalWriter, timestampAt } from '../..
 import { selectFields } from '../../firestore/select.ts';
 import { dataOf, getWithLimit } from '../../firestore/values.ts';
 import type { RelayStore } from '../outbox-store.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 
 /** The number of deletes per commit, far below the 10 MiB request limit. */
 const MAX_DELETES_PER_COMMIT = 500;

@@ -19,7 +19,7 @@ import { type Duration, toMilliseconds } from '../../core/duration.ts';
 import { optionError } from '../../core/errors.ts';
 import { boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { counterDocuments, counterOf } from '../../sequence/firestore.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { projectOf } from '../../firestore/project.ts';
 import { oldOutbox } from '../../firestore/unmigrated.ts';
 import { dataOf, fieldOf } from '../../firestore/values.ts';

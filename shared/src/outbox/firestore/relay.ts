@@ -38,7 +38,7 @@ import { firestoreGroups } from './groups.ts';
 import { firestoreFailures } from './failures.ts';
 import { findRetrying, findRetryingRows } from './retrying.ts';
 import type { RelayStore } from '../outbox-store.ts';
-import { type FirestoreSdk, sdkOf } from '../../firestore/copy.ts';
+import { type FirestoreSdk, sdkOf } from '../../firestore/client-sdk.ts';
 
 export type OutboxLocations = Readonly<{
   rows: CollectionReference;

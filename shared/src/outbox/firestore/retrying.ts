@@ -4,7 +4,7 @@
  */
 import type { CollectionReference } from '@google-cloud/firestore';
 import type { Calls } from '../../firestore/calls.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { fieldOf } from '../../firestore/values.ts';
 import type { RelayStore, RetryingRow, RetryingStream } from '../outbox-store.ts';

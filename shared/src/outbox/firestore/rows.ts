@@ -17,7 +17,7 @@ import { isTimestamp, timestampAt, toVersion } from '../../firestore/timestamps.
 import { dataOf } from '../../firestore/values.ts';
 import { shardOf } from '../../core/shards.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
-import type { FirestoreSdk } from '../../firestore/copy.ts';
+import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 
 /** The document format versions. Rows of versions 1 and 2 are not found by passes, and reading one fails. */
 const ROW_VERSION = 3;

@@ -9,7 +9,7 @@ import { isTimestamp, timestampAt } from '../../firestore/timestamps.ts';
 import { dataOf } from '../../firestore/values.ts';
 import { PermanentError, TransientError } from '../../core/errors.ts';
 import type { PayloadRef } from '../payload-store.ts';
-import type { FirestoreSdk } from '../../firestore/copy.ts';
+import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 
 /** The format of both kinds of document. */
 const VERSION = 1;

@@ -16,7 +16,7 @@ import { PermanentError } from '../../core/errors.ts';
 import { hashOf } from '../../core/hash.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { isPreconditionFailure } from '../../firestore/errors.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { timestampAt } from '../../firestore/timestamps.ts';
 import { forEachAtMost } from '../../async/pool.ts';
 import {

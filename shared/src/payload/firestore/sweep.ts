@@ -13,7 +13,7 @@ import { selectFields } from '../../firestore/select.ts';
 import type { Tally } from '../../core/sweep.ts';
 import { readManifest } from './documents.ts';
 import { GRACE_MS, type PayloadSweep, UNFINISHED_MS } from '../payload-store.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 
 /** Documents per query, without their bytes. */
 const PAGE_SIZE = 100;

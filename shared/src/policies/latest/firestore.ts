@@ -10,10 +10,10 @@ import { checkOptions, clock as aClock, durationFrom, text } from '../../core/op
 import { claimBudget } from '../../dedup/claim-budget.ts';
 import { tryWrite, TTL_MARGIN_MS } from '../../dedup/firestore/documents.ts';
 import type { FirestoreClaimsOptions } from '../../dedup/firestore/index.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { unavailable } from '../../firestore/errors.ts';
 import { versionPrecondition, timestampAt, toVersion } from '../../firestore/timestamps.ts';
-import { documentTurns } from '../../firestore/turns.ts';
+import { documentTurns } from '../../firestore/batched-documents.ts';
 import { dataOf } from '../../firestore/values.ts';
 import type { LatestRecord, LatestStore } from './store.ts';
 

@@ -1,1 +1,1 @@
-export * from '../../desk/attention.ts';
+export * from '../../desk/menu-counts.ts';

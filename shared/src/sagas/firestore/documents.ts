@@ -12,7 +12,7 @@ import { type Instance, isEnded, type SagaState, type StepState, type StepStatus
 import type { SagaTimes } from '../saga-store.ts';
 import { sortKeys } from '../sort-keys.ts';
 import { STEP_RETENTION_MS, type StepRecord, type StepRecordState } from '../step-records.ts';
-import type { FirestoreSdk } from '../../firestore/copy.ts';
+import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 import { isTimestamp } from '../../firestore/timestamps.ts';
 
 /** The format version of instances and step records. */

@@ -9,7 +9,7 @@
  */
 import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { tryProjectOf } from '../../firestore/project.ts';
 import { selectFields } from '../../firestore/select.ts';
@@ -17,7 +17,7 @@ import { limitResults } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
 import { dueMsOf, DEFAULT_SHARDS, shardCount } from '../../core/shards.ts';
 import { instanceFields, instanceOf, recordFields, recordOf } from './documents.ts';
-import { bufferedTransactions } from './buffer.ts';
+import { bufferedTransactions } from './buffered-writes.ts';
 import { instanceId, type SagaRef } from '../instance.ts';
 import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
 import { dueRange, matchesQuery, listRange } from '../sort-keys.ts';

@@ -17,7 +17,7 @@ import { boundedCalls } from '../../firestore/calls.ts';
 import { selectFields } from '../../firestore/select.ts';
 import { checkOptions, port, text } from '../../core/options.ts';
 import type { SagaStep } from '../participant.ts';
-import { sdkOf } from '../../firestore/copy.ts';
+import { sdkOf } from '../../firestore/client-sdk.ts';
 
 export type FirestoreLocksOptions = Readonly<{
   /** The field that holds the lock, default `lockedBy`. */

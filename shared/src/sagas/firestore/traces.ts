@@ -14,7 +14,7 @@ import type {
 } from '@google-cloud/firestore';
 import { TransientError } from '../../core/errors.ts';
 import { boundedCalls, CALL_SHAPE, type CallOptions } from '../../firestore/calls.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { isTimestamp, versionToTimestamp, toVersion } from '../../firestore/timestamps.ts';
 import { limitResults, dataOf } from '../../firestore/values.ts';
 import { checkOptions, text } from '../../core/options.ts';
@@ -26,7 +26,7 @@ import {
   type TraceHead,
   type TraceRow,
   type TraceStore,
-} from '../saga-traces.ts';
+} from '../trace-store.ts';
 
 export type FirestoreTracesOptions = CallOptions &
   Readonly<{

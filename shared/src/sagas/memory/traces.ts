@@ -9,7 +9,7 @@ import {
   type TraceHead,
   type TraceRow,
   type TraceStore,
-} from '../saga-traces.ts';
+} from '../trace-store.ts';
 
 type End = Readonly<{ end: TraceEnd; endedAtMs: number }>;
 

@@ -16,7 +16,7 @@ import { asciiJson, storableText } from '../../postgres/text.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
 import { dueMsOf, MAX_CODE_POINT } from '../../core/shards.ts';
 import { instanceId, isEnded } from '../instance.ts';
-import { type PostgresSagasOptions, setUpSagaStore } from './calls.ts';
+import { type PostgresSagasOptions, setUpSagaStore } from './store-setup.ts';
 import { instanceOf, recordOf, type StoredInstance, type StoredStep, FORMAT_VERSION } from './instances.ts';
 import { SAGA_TABLES } from './tables.ts';
 import { SAGA_TIMES, type SagaStore } from '../saga-store.ts';
@@ -30,7 +30,7 @@ import {
 } from '../step-records.ts';
 
 export type { WithDeleteExpired };
-export type { PostgresSagasOptions } from './calls.ts';
+export type { PostgresSagasOptions } from './store-setup.ts';
 export { postgresTraces } from './traces.ts';
 
 /** The instance store that `postgresSagas` returns. */

@@ -7,7 +7,7 @@ import { jsonOf, type PostgresPool } from '../../postgres/connection.ts';
 import { readForUpdate, sendInTransaction } from '../../postgres/statements.ts';
 import { asciiJson, storableText } from '../../postgres/text.ts';
 import type { PostgresTransaction } from '../../postgres/transaction.ts';
-import { type PostgresSagasOptions, setUpSagaStore } from './calls.ts';
+import { type PostgresSagasOptions, setUpSagaStore } from './store-setup.ts';
 import {
   traceDocumentId,
   sortByCommitTime,
@@ -17,7 +17,7 @@ import {
   type TraceHead,
   type TraceRow,
   type TraceStore,
-} from '../saga-traces.ts';
+} from '../trace-store.ts';
 
 const FORMAT_VERSION = 1;
 

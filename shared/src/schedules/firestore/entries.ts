@@ -19,7 +19,7 @@ import {
 import { decodeBurst, encodeBurst, isStoredBurst } from './burst-field.ts';
 import { sortKeys } from '../sort-keys.ts';
 import { describeVersion } from '../../core/unmigrated.ts';
-import type { FirestoreSdk } from '../../firestore/copy.ts';
+import type { FirestoreSdk } from '../../firestore/client-sdk.ts';
 
 type StoredDocument = Pick<DocumentSnapshot, 'data' | 'ref'>;
 

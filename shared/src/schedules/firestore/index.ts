@@ -10,7 +10,7 @@ import type { Firestore, Transaction } from '@google-cloud/firestore';
 import { toMilliseconds, type Duration } from '../../core/duration.ts';
 import { CALL_SHAPE, boundedCalls, type CallOptions } from '../../firestore/calls.ts';
 import { isPreconditionFailure } from '../../firestore/errors.ts';
-import { checkedFirestore, sdkOf } from '../../firestore/copy.ts';
+import { checkedFirestore, sdkOf } from '../../firestore/client-sdk.ts';
 import { inRange, pageOf } from '../../firestore/pages.ts';
 import { versionPrecondition, toVersion } from '../../firestore/timestamps.ts';
 import { oldSchedules } from '../../firestore/unmigrated.ts';

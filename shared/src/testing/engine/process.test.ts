@@ -5,7 +5,7 @@ import { virtualClock } from '../virtual-clock.ts';
 import { supervise } from '../../fixtures/supervisor.ts';
 import { faultsByCall, type Fault } from './faults.ts';
 import { type Plan, startProcess } from './process.ts';
-import { through } from '../../fixtures/through.ts';
+import { through } from '../../fixtures/simulated-port.ts';
 
 const lost = (request: string, how: string): Error => new Error(`${request}: ${how}`);
 

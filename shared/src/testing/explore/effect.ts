@@ -5,7 +5,7 @@
 import { TransientError } from '../../core/errors.ts';
 import { callable, checkOptions, flag, listOf, text } from '../../core/options.ts';
 import type { Machine } from './machine.ts';
-import { jsonOf, formatForTrace } from './shown.ts';
+import { jsonOf, formatForTrace } from './format-value.ts';
 import type { World } from './world.ts';
 
 type Method = (...args: never[]) => unknown;

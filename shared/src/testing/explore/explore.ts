@@ -10,7 +10,7 @@ import { callable, checkOptions, isObject, oneOf, required, type Shape } from '.
 import { START_MS } from '../virtual-clock.ts';
 import type { Doubles, Effects } from './effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from './options.ts';
-import { type HandlerParts, inMemoryLevel } from './play.ts';
+import { type HandlerParts, inMemoryLevel } from './run-in-memory.ts';
 import type { Explored, Level } from './search.ts';
 import type { Stage } from './stage.ts';
 import { inOrderStage } from './stages/in-order.ts';

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ATTRIBUTE } from '../../core/attributes.ts';
 import type { Message } from '../../core/message.ts';
 import { nameOfCase, type PlannedFault } from './case-name.ts';
-import type { RunResult } from './verdict.ts';
+import type { RunResult } from './evaluate-run.ts';
 import { type Line, BUILT_IN_INVARIANTS, type Violation } from './world.ts';
 
 /**

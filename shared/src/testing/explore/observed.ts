@@ -9,9 +9,9 @@ import { checkOutgoing, type OutgoingMessage } from '../../core/message.ts';
 import type { Outcome } from '../../core/outcome.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { Service } from './effect.ts';
-import { countDistinct, type RunFacts } from './facts.ts';
+import { countDistinct, type RunFacts } from './run-comparison.ts';
 import { currentMachine, type Machine } from './machine.ts';
-import { jsonOf, formatForTrace } from './shown.ts';
+import { jsonOf, formatForTrace } from './format-value.ts';
 import { BUILT_IN_INVARIANTS, type World } from './world.ts';
 
 /**

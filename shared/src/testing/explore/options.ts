@@ -5,7 +5,7 @@ import { parseCase } from './case-name.ts';
 import { type AppliedCalls, type Effects, isEffect } from './effect.ts';
 import { type GivenMessage, messagesOf } from './messages.ts';
 import { type Explored, type Level, replay, search } from './search.ts';
-import type { Invariant, Scenario, Seen } from './verdict.ts';
+import type { Invariant, Scenario, Seen } from './evaluate-run.ts';
 
 /** The argument that invariants receive, typed for these effects. */
 export type SeenOf<Given extends Effects> = Seen &

@@ -12,7 +12,7 @@ import {
   notRepeatableError,
   traceOf,
 } from './failure.ts';
-import type { RunResult, RunOptions } from './verdict.ts';
+import type { RunResult, RunOptions } from './evaluate-run.ts';
 import type { Step } from './world.ts';
 
 /** The summary of a successful exploration. */

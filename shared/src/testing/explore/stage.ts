@@ -16,7 +16,7 @@ import type { Deliver } from './deliveries.ts';
 import type { Machine } from './machine.ts';
 import { SOURCE } from './messages.ts';
 import type { Observed } from './observed.ts';
-import { formatForTrace } from './shown.ts';
+import { formatForTrace } from './format-value.ts';
 import { storeUnavailable } from '../../core/errors.ts';
 import { BUILT_IN_INVARIANTS, type StepKind, type World } from './world.ts';
 

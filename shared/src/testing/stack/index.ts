@@ -11,7 +11,7 @@ import type { Effects } from '../explore/effect.ts';
 import { exploreLevel, SEARCH_SHAPE, type SearchOptions, scenarioOf } from '../explore/options.ts';
 import type { Explored, Level } from '../explore/search.ts';
 import { type LocalStack, environmentFor } from './local-stack.ts';
-import { runOnStack } from './play.ts';
+import { runOnStack } from './run-on-stack.ts';
 import { startProcesses } from './processes.ts';
 
 export type { LocalStack } from './local-stack.ts';

@@ -10,7 +10,7 @@ import { after, test } from 'node:test';
 import { environmentOf, seedFrom, startStack } from 'pubsub-guarantees-emulator';
 import { needsProvider } from '../google/server.ts';
 import { terraform } from '../terraform.ts';
-import { generateFiles } from './files.ts';
+import { generateFiles } from './generate-config-files.ts';
 import { inLoader, inRunningCode, inScript } from './in-programs.ts';
 import { inTerraform } from './in-terraform.ts';
 import { disagreements, type Verdict, type Verdicts } from './verdict.ts';

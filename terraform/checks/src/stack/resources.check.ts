@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { parseDescription } from 'pubsub-guarantees/desk';
-import { factsOfPlan } from '../facts/of-plan.ts';
+import { factsOfPlan } from '../facts/plan-facts.ts';
 import { text } from '../facts/values.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';

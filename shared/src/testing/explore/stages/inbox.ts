@@ -22,7 +22,7 @@ import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { deliverTo, type RunContext, type Pass, type Stage, observeHandler } from '../stage.ts';
 import { BUILT_IN_INVARIANTS } from '../world.ts';
 import { claimSteps, STORE_TIMEOUT_MS } from './once.ts';
-import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './rows.ts';
+import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './outbox-rows.ts';
 
 export const inboxStage = (): Stage<InboxHandler<MemoryTransaction>> => ({
   hasDocuments: true,

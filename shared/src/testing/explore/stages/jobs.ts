@@ -23,7 +23,7 @@ import type { Machine } from '../machine.ts';
 import { DEAD_LETTER_TOPIC } from '../observed.ts';
 import { deliverTo, type RunContext, type Stage, storeCall, observeHandler } from '../stage.ts';
 import type { Activity } from '../world.ts';
-import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './rows.ts';
+import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass } from './outbox-rows.ts';
 
 /** The value that `handler` returns for the `jobs` stage. */
 export type JobService = Readonly<{

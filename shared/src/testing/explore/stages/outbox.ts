@@ -18,7 +18,13 @@ import type { Publisher } from '../../../publish/publisher.ts';
 import type { Stage } from '../stage.ts';
 import { BUILT_IN_INVARIANTS } from '../world.ts';
 import { type PlainMessage, plainService } from './plain.ts';
-import { hasPendingRows, outboxNetwork, tableWithRowOwners, relayPass, type SweepingRelay } from './rows.ts';
+import {
+  hasPendingRows,
+  outboxNetwork,
+  tableWithRowOwners,
+  relayPass,
+  type SweepingRelay,
+} from './outbox-rows.ts';
 
 /** The context of a handler that `explore` runs with an outbox. */
 export type OutboxContext = Context &

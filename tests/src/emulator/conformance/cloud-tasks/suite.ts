@@ -4,14 +4,14 @@
  */
 import type { Suite } from '../case.ts';
 import { createQueueCases, queueLimitCases } from './cases/create-queue.ts';
-import { answerCases } from './cases/answers.ts';
+import { answerCases } from './cases/responses.ts';
 import { taskNameCases } from './cases/create-task.ts';
 import { dispatchAppEngineCases } from './cases/dispatch-app-engine.ts';
 import { dispatchHttpCases } from './cases/dispatch-http.ts';
 import { listQueuesCases } from './cases/list-queues.ts';
-import { notServedCases } from './cases/not-served.ts';
+import { notServedCases } from './cases/unsupported.ts';
 import { policyCases } from './cases/policies.ts';
-import { queueLifeCases } from './cases/queue-life.ts';
+import { queueLifeCases } from './cases/queue-lifecycle.ts';
 import { rateCases } from './cases/rates.ts';
 import { readTaskCases } from './cases/read-tasks.ts';
 import { restJsonCases } from './cases/rest-json.ts';

@@ -10,7 +10,7 @@ import { startCloudTasks, type CloudTasksOptions } from '../../../../../emulator
 import { cloudTasksDefinition } from '../../../../../emulator/src/edge/protos.ts';
 import { identity, type Identity } from '../../../../../emulator/src/identity.ts';
 import { movableClock } from '../../../../../emulator/src/movable-clock.ts';
-import { waitUntilIdle } from '../../../../../emulator/src/quiet.ts';
+import { waitUntilIdle } from '../../../../../emulator/src/wait-until-idle.ts';
 import type { World } from '../case.ts';
 import { startTarget, type Target } from './target.ts';
 

@@ -1,0 +1,94 @@
+/** The tasks in the stack's queues, earliest first: delayed messages, stream wake-ups and other programs' tasks. */
+import { html } from 'hono/html';
+import { decodeDelayed, type Delayed } from 'pubsub-guarantees/tasks';
+import type { DeskPorts, DocumentLook, Looks, TaskLook } from 'pubsub-guarantees-emulator';
+import { addressOf } from '../operator/forms.ts';
+import type { Html } from '../html.ts';
+import { liveSection, table } from '../page.ts';
+import { idOf, preview, formatRelativeTime, formatUtc } from '../format.ts';
+import { messageSummary } from './message-view.ts';
+
+const MAX_TASKS = 100;
+
+export function waitingPage(ports: DeskPorts): readonly Html[] {
+  const queues = (ports.looks.tasks?.queues() ?? []).map(({ name, isPaused, stats }) => [
+    html`${idOf(name)}${isPaused && html` <strong class="warning">paused</strong>`}`,
+    stats.pending,
+    stats.succeeded,
+    stats.givenUp,
+  ]);
+  return [
+    html`<p class="summary">The next ${MAX_TASKS} tasks in Cloud Tasks. You can move or cancel a message that has a scheduleKey.</p>`,
+    liveSection('tasks', 'Tasks', dueTable(ports, MAX_TASKS, '/desk/waiting')),
+    liveSection(
+      'queues',
+      'Queues',
+      table('Queues', ['Queue', 'Waiting', 'Done', 'Given up'], queues, 'No queues.'),
+    ),
+  ];
+}
+
+/** Each row has a button that moves the clock to the task's due time and returns to `back`. */
+export function dueTable({ looks, clock }: DeskPorts, limit: number, back: string): Html {
+  const nowMs = clock.now();
+  const findSchedule = scheduleFinder(looks);
+  const rows = (looks.tasks?.tasks(limit) ?? []).map((task) => {
+    const delayed = tryDecode(task);
+    const schedule = delayed?.entry && findSchedule(delayed.entry.id);
+    const isObsolete = schedule !== undefined && schedule['generation'] !== delayed?.entry?.generation;
+    const atMs = delayed?.dueTimeMs ?? task.dueMs;
+    return [
+      html`<strong>${task.isInFlight ? 'running' : formatRelativeTime(atMs, nowMs)}</strong><br><span class="quiet">${formatUtc(atMs)}</span>`,
+      isObsolete
+        ? html`<span class="quiet">Obsolete task: its schedule was moved, replaced or cancelled</span>`
+        : html`${describeTask(task, delayed)}${schedule && scheduleLink(schedule)}`,
+      delayed === undefined
+        ? html`<code>${task.method} ${task.url}</code>`
+        : html`<span class="whole">${idOf(delayed.topic)}</span>`,
+      html`${task.dispatches}${task.lastStatus && html`<br><span class="quiet">last: ${task.lastStatus.message}</span>`}`,
+      atMs > nowMs && !isObsolete ? moveClockButton(atMs, back) : '',
+    ];
+  });
+  return table('Queued tasks', ['Due', 'Message', 'Target', 'Attempts', 'Clock'], rows, 'Nothing is queued.');
+}
+
+function tryDecode({ body }: TaskLook): Delayed | undefined {
+  try {
+    return decodeDelayed(body);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Reads the schedule documents directly, because a fault plan would count a call through the store. */
+function scheduleFinder({ firestore }: Looks): (id: string) => DocumentLook['fields'] | undefined {
+  const ledgers = firestore?.collections().filter(({ path }) => path.endsWith('-schedules')) ?? [];
+  return (id) =>
+    ledgers.flatMap(({ database, path }) => firestore?.document(database, path, id) ?? [])[0]?.fields;
+}
+
+function scheduleLink({ consumer, key }: DocumentLook['fields']): Html | undefined {
+  if (typeof consumer !== 'string' || typeof key !== 'string') return undefined;
+  const href = addressOf({ action: 'schedules show', input: { consumer, key } });
+  return html`<br><a class="wrap" href="${href}">Schedule ${key}</a>`;
+}
+
+function describeTask(task: TaskLook, delayed: Delayed | undefined): Html {
+  if (delayed === undefined) {
+    const { text, isCut } = preview(task.body, 120);
+    return html`<span class="quiet">${idOf(task.queue)}</span> <code>${text.replaceAll(/\s+/g, ' ')}${isCut && ' …'}</code>`;
+  }
+  const { message, hop, payload, scheduleTimeMs, dueTimeMs } = delayed;
+  const content =
+    payload === undefined
+      ? messageSummary({ ...message, orderingKey: message.orderingKey ?? '' })
+      : html`<span class="quiet">A large message, kept in the payload store</span>`;
+  return html`${content}${
+    scheduleTimeMs < dueTimeMs &&
+    html`<br><span class="quiet">Hop ${hop + 1}: queued again on ${formatUtc(scheduleTimeMs)}</span>`
+  }`;
+}
+
+const moveClockButton = (atMs: number, back: string): Html =>
+  html`<form method="post" action="/desk/clock/to"><input type="hidden" name="back" value="${back}">
+<button name="at" value="${Math.ceil(atMs)}">Move clock here</button></form>`;

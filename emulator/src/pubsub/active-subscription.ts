@@ -1,0 +1,118 @@
+/**
+ * The runtime state of one subscription: its delivery and, for a push subscription, its push consumer. When the
+ * subscription is removed, its open calls fail and its outstanding messages can no longer be settled.
+ */
+import type { Clock } from '../clock.ts';
+import type { Faults } from '../faults/faults.ts';
+import type { Identity } from '../identity.ts';
+import { forwardToDeadLetterTopic } from './dead-letter.ts';
+import { createDelivery } from './delivery.ts';
+import { createBacklogFactory } from './fault-injecting-backlog.ts';
+import { parseFilter } from './filter.ts';
+import { startPush, type Push } from './push.ts';
+import { expiration } from './expiration.ts';
+import type { RecentDeliveries } from './recent-deliveries.ts';
+import { endCalls, type SubscriptionState } from './subscription-state.ts';
+import { durationMs, type PubsubMessage, type Subscription } from './wire.ts';
+
+export type ActiveSubscription = SubscriptionState & {
+  current: Subscription;
+  push: Push | undefined;
+  /** The clock for the subscription's timers. They do not fire after the subscription has expired. */
+  readonly clock: Clock;
+};
+
+export type ActiveSubscriptionPorts = Readonly<{
+  clock: Clock;
+  log: (line: string) => void;
+  /** Signs the tokens of authenticated pushes. */
+  identity: Identity | undefined;
+  faults: Faults | undefined;
+  /** Whether pushes may go to addresses on other machines. */
+  remoteTargets: boolean;
+  /** Whether a nack of a push pauses the whole subscription. */
+  pushBackoff: boolean;
+  topics: Readonly<{ has(name: string): boolean }>;
+  publish: (topic: string, messages: readonly PubsubMessage[]) => Readonly<{ deliver(): void }>;
+  topicRetentionMs: (topic: string) => number;
+  recent: RecentDeliveries;
+  /** Returns false if the subscription has expired, and deletes it in that case. */
+  lives: (activeSubscription: ActiveSubscription) => boolean;
+}>;
+
+/** Creates the runtime state. Pushing does not start until `setPush` is called. */
+export function createActiveSubscription(
+  ports: ActiveSubscriptionPorts,
+  config: Subscription,
+  nextAckId: () => string,
+): ActiveSubscription {
+  const { log, faults, topics, publish, topicRetentionMs, lives, recent } = ports;
+  const { now } = ports.clock;
+  const clock: Clock = {
+    ...ports.clock,
+    after: (milliseconds, callback) =>
+      ports.clock.after(milliseconds, () => void (lives(activeSubscription) && callback())),
+  };
+  const mutableState: Pick<ActiveSubscription, 'current' | 'push'> = { current: config, push: undefined };
+  const current = (): Subscription => mutableState.current;
+  // A seek can reach any message that the topic retains, so use the longer of the two retention periods.
+  const retentionMs = (): number => {
+    const { messageRetentionDuration, topic } = current();
+    const subscriptionRetentionMs =
+      messageRetentionDuration === null ? Infinity : durationMs(messageRetentionDuration);
+    return Math.max(subscriptionRetentionMs, topicRetentionMs(topic));
+  };
+  const delivery = createDelivery(
+    clock,
+    current,
+    createBacklogFactory(faults, now, current),
+    nextAckId,
+    forwardToDeadLetterTopic(current, topics, publish, log),
+    retentionMs,
+    ({ message, publishTimeMs, bytes, failures }, how, by) => {
+      const subscription = current().name;
+      recent.add({ subscription, message, publishTimeMs, endedMs: now(), how, by, failures }, bytes);
+    },
+  );
+  const countPushesInFlight = (): number => mutableState.push?.inFlight() ?? 0;
+  const matches = parseFilter(config.filter);
+  const open: ActiveSubscription['open'] = new Map();
+  const activeSubscription = Object.assign(mutableState, {
+    clock,
+    config: current,
+    delivery,
+    expiration: expiration(now, current, () => open.size > 0),
+    matches,
+    pushing: countPushesInFlight,
+    open,
+  });
+  return activeSubscription;
+}
+
+/** Starts, replaces or stops the push consumer to match the current configuration. */
+export function setPush(
+  { log, identity, faults, remoteTargets, pushBackoff }: ActiveSubscriptionPorts,
+  state: ActiveSubscription,
+): void {
+  const { clock, config, delivery, expiration } = state;
+  state.push?.stop();
+  const { detached } = state.current;
+  const pushConfig = detached ? null : state.current.pushConfig;
+  state.push =
+    pushConfig === null
+      ? undefined
+      : startPush(
+          { clock, log, identity, faults, remoteTargets, pushBackoff, delivery, pushed: expiration.used },
+          config,
+          pushConfig,
+        );
+}
+
+/** Permanently stops the subscription's calls, pushes and timers. */
+export function closeSubscription(state: ActiveSubscription, error: Error): void {
+  endCalls(state, error);
+  state.push?.abort();
+  // Revoke the outstanding deliveries, so that they cannot fail later and reach a dead-letter topic.
+  state.delivery.restart([], []);
+  state.delivery.close();
+}

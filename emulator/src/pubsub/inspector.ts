@@ -1,0 +1,49 @@
+/**
+ * Read-only access to the server's state, for inspection by a person. It consumes no message, lease or delivery attempt
+ * and sets no timer. It does not count as a client call, so it affects neither fault injection nor subscription expiry.
+ */
+import type { Ended, DeliveryTotals } from './recent-deliveries.ts';
+import type { Registry } from './registry.ts';
+import type { Waiting } from './waiting-message.ts';
+import type { Subscription, Topic } from './wire.ts';
+
+export type TopicLook = Readonly<{ config: Topic; subscriptions: readonly string[] }>;
+export type SubscriptionLook = Readonly<{
+  config: Subscription;
+  /** The number of undelivered messages, including those in backoff. */
+  waiting: number;
+  inFlight: number;
+}>;
+
+export type PubsubLook = Readonly<{
+  topics(): readonly TopicLook[];
+  subscriptions(): readonly SubscriptionLook[];
+  /** Returns up to `limit` messages in publish order. Returns an empty list if the subscription does not exist. */
+  waiting(subscription: string, limit: number): readonly Waiting[];
+  /** Returns the most recently finished deliveries, newest first. */
+  ended(): readonly Ended[];
+  totals(subscription: string): DeliveryTotals;
+  /** The names of a topic's snapshots. */
+  snapshots(topic: string): readonly string[];
+}>;
+
+export function createPubsubInspector(registry: Registry): PubsubLook {
+  return {
+    topics: () =>
+      [...registry.topicNames()].map((name) => ({
+        config: registry.topic(name),
+        subscriptions: registry.topicSubscriptions(name),
+      })),
+    subscriptions: () =>
+      [...registry.states()].map(({ config, delivery }) => ({
+        config: config(),
+        waiting: delivery.backlog(),
+        inFlight: delivery.outstanding(),
+      })),
+    waiting: (subscription, limit) => registry.find(subscription)?.delivery.look(limit) ?? [],
+    ended: () => registry.recent.all(),
+    totals: (subscription) => registry.recent.totals(subscription),
+    snapshots: (topic) =>
+      registry.snapshots.list().flatMap((each) => (each.topic === topic ? [each.name] : [])),
+  };
+}

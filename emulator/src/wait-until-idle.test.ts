@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { waitUntilIdle } from './wait-until-idle.ts';
+
+test('the idle wait covers requests in flight and the requests that they start', async () => {
+  let inFlight = 1;
+  const order: string[] = [];
+  setTimeout(() => {
+    inFlight = 0;
+    order.push('first ended');
+    setImmediate(() => {
+      inFlight = 1;
+      setTimeout(() => {
+        inFlight = 0;
+        order.push('second ended');
+      }, 2);
+    });
+  }, 2);
+  await waitUntilIdle(() => inFlight);
+  order.push('quiet');
+  assert.deepEqual(order, ['first ended', 'second ended', 'quiet']);
+});
+
+/** A fake clock that advances 10 ms on every poll. */
+function slowly(): () => number {
+  let now = 0;
+  return () => (now += 10);
+}
+
+test('the idle wait rejects with the request count if nothing finishes within the limit', async () => {
+  await assert.rejects(
+    waitUntilIdle(() => 3, 200, slowly()),
+    /^Error: 3 requests are still in flight after 220 ms$/,
+  );
+});
+
+test('the idle wait continues past its limit while requests keep finishing', async () => {
+  let looks = 0;
+  // One request finishes every tenth poll, which is half of the limit.
+  await waitUntilIdle(() => Math.max(20 - Math.floor((looks += 1) / 10), 0), 200, slowly());
+  assert.ok(looks * 10 > 5 * 200, `${looks} looks`);
+});
+
+test('the idle wait gives up after ten times its limit if every response causes a new request', async () => {
+  let looks = 0;
+  await assert.rejects(
+    waitUntilIdle(() => 1 + ((looks += 1) % 2), 200, slowly()),
+    /^Error: [12] requests are still in flight after 2010 ms$/,
+  );
+});
+
+test('the idle wait does not count time in which this process was stalled toward its limit', async () => {
+  let [looks, now] = [0, 0];
+  await waitUntilIdle(
+    () => ((looks += 1) < 5 ? 1 : 0),
+    1_000,
+    () => (now += 10_000),
+  );
+  assert.ok(looks > 5);
+});

@@ -1,0 +1,16 @@
+/** The deduplication middleware of `dedup` and `pipeline`. */
+import type { Middleware } from 'pubsub-guarantees/internal';
+import { dedup } from 'pubsub-guarantees/dedup';
+import type { Ports } from '../clients.ts';
+import type { Config } from '../config.ts';
+import { requireDefined } from './require-defined.ts';
+
+export function dedupStage(config: Config, ports: Ports): Middleware {
+  const {
+    redisUrl: _client,
+    redisPrefix: _prefix,
+    postgres: _database,
+    ...settings
+  } = requireDefined(config.dedup, 'deduplication settings');
+  return dedup(requireDefined(ports.claims, 'claim store'), { clock: ports.clock, ...settings });
+}

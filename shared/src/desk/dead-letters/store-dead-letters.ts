@@ -1,0 +1,180 @@
+/**
+ * Stores dead letters as they arrive, because Pub/Sub cannot be browsed without leasing messages. A delivery is
+ * acknowledged after its record is written. A new dead letter costs one write and no read. Every message is stored,
+ * whatever its content. The time-ordered indexes limit Firestore to about 500 new dead letters per second, and a larger
+ * flood waits in the subscription.
+ */
+import { ATTRIBUTE, without } from '../../core/attributes.ts';
+import { truncateText } from '../../dead-letter/truncate-text.ts';
+import { WHOLE_MESSAGE } from '../../dead-letter/dead-lettering.ts';
+import { storeUnavailable } from '../../core/errors.ts';
+import type { Handler } from '../../core/handler.ts';
+import { type Attributes, checkTypes, LIMITS, type Message } from '../../core/message.ts';
+import * as is from '../../core/options.ts';
+import { ack } from '../../core/outcome.ts';
+import { decodeMessage } from '../../core/stored-message.ts';
+import { parseTimestamp } from '../../core/timestamp.ts';
+import type { Desk } from '../core/desk.ts';
+import { storeProbeReceipt, probeKeyOf } from './probe-message.ts';
+import { readSelectedValue } from './policies.ts';
+import { withIdentityAttributes } from './resend.ts';
+import { storeParts } from '../core/stored-messages.ts';
+import {
+  type DeadLetter,
+  deadLetterId,
+  deadLetterWrites,
+  CLOSED_RETENTION_MS,
+  findDeadLetter,
+  groupIdOf,
+  withContentDedupId,
+} from './dead-letter.ts';
+
+/** What a subscription's dead-letter policy adds: https://cloud.google.com/pubsub/docs/dead-letter-topics */
+const PUBSUB_ATTRIBUTE_PREFIX = 'CloudPubSubDeadLetterSource';
+const TOOLKIT_ATTRIBUTES = [
+  ATTRIBUTE.deadLetterReason,
+  ATTRIBUTE.deadLetterError,
+  ATTRIBUTE.deadLetterConsumer,
+  ATTRIBUTE.deadLetterSource,
+  // A retried message starts with a fresh attempt count.
+  ATTRIBUTE.retryAttempt,
+];
+const MAX_TRACKED_COPIES = 10;
+
+/**
+ * Returns a handler that stores the messages of a dead-letter subscription. A dead letter that names no consumer is
+ * assigned to the consumer of its source subscription, or else to the context's consumer. If the store fails, the
+ * handler returns a retry with `STORE_UNAVAILABLE`.
+ *
+ * @example
+ * const endpoint = httpEndpoint(keepDeadLetters(desk), { consumer: 'billing', handlerTimeout: '60s' });
+ */
+export function keepDeadLetters(desk: Desk): Handler {
+  is.withProperties({ records: is.isObject })('desk', desk);
+  const { records, clock } = desk;
+  return async (delivered, context) => {
+    const nowMs = clock.now();
+    const copyId = `${delivered.id}/${delivered.publishTime.getTime()}`;
+    const message = withIdentityAttributes(unwrap(delivered), `dead-letter/${copyId}`);
+    const cause = causeOf(desk, delivered.attributes, context.consumer);
+    const probe = probeKeyOf(message);
+    if (probe !== undefined) return storeProbeReceipt(desk, probe, cause).then(() => ack());
+    const receiver = desk.description.functions.find(({ consumer }) => consumer === cause.consumer);
+    const latestKey = readSelectedValue(receiver, 'LATEST_KEY', message);
+    const arrival = { ...cause, group: groupIdOf(cause), state: 'open', lastSeenMs: nowMs } as const;
+    const isFromDeadLetterPolicy = `${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime` in delivered.attributes;
+    const hasGeneratedDedupId =
+      isFromDeadLetterPolicy && message.attributes[ATTRIBUTE.dedupId] === `dead-letter/${copyId}`;
+    const identified = hasGeneratedDedupId ? withContentDedupId(cause.consumer, message) : message;
+    let { id, known } = await createOrFind(records, identified, arrival, copyId, latestKey);
+    // An identical message already has this ID. This may be a different message, so it keeps its own delivery's ID.
+    if (hasGeneratedDedupId && known?.value.copies.includes(copyId) === false)
+      ({ id, known } = await createOrFind(records, message, arrival, copyId, latestKey));
+    if (known !== undefined) {
+      const { attempts, copies } = known.value;
+      if (copies.includes(copyId)) return ack('duplicate');
+      // A stream counts an expired message as done. The dry run must know that, even if an earlier failure arrives late.
+      const hasExpired = known.value.state === 'open' && known.value.reason === 'EXPIRED';
+      const updated = {
+        ...known.value,
+        ...(hasExpired ? { lastSeenMs: nowMs } : arrival),
+        attempts: attempts + 1,
+        copies: [...copies, copyId].slice(-MAX_TRACKED_COPIES),
+      };
+      if (!(await records.commit(deadLetterWrites(updated, known.version, nowMs))))
+        throw storeUnavailable(`Another process changed dead letter ${id}.`);
+    }
+    const fields = { deadLetter: id, deadLetterConsumer: cause.consumer, deadLetterReason: cause.reason };
+    context.log.info('Stored a dead letter.', { event: 'dead_letter_stored', ...fields });
+    return ack();
+  };
+}
+
+type Arrival = Pick<
+  DeadLetter,
+  'consumer' | 'source' | 'reason' | 'error' | 'hasReturned' | 'group' | 'state' | 'lastSeenMs'
+>;
+
+/** `known` is undefined if this call created the record. */
+async function createOrFind(
+  records: Desk['records'],
+  message: Message,
+  arrival: Arrival,
+  copyId: string,
+  latestKey: string | undefined,
+) {
+  const { consumer, lastSeenMs: nowMs } = arrival;
+  const id = deadLetterId(consumer, message);
+  const owner = { collection: 'dead-letters', id, expiresAtMs: nowMs + CLOSED_RETENTION_MS } as const;
+  const { bytes, parts } = await storeParts(records, owner, message);
+  const content = { id, key: latestKey ?? keyOf(message), dataBytes: message.data.length, parts, edits: [] };
+  const newLetter: DeadLetter = { ...content, ...arrival, firstSeenMs: nowMs, attempts: 1, copies: [copyId] };
+  const [mainWrite, ...partWrites] = deadLetterWrites(newLetter, 'absent', nowMs);
+  if (await records.commit([{ ...mainWrite, bytes }, ...partWrites])) return { id, known: undefined };
+  const known = await findDeadLetter(records, id);
+  if (known === undefined) throw storeUnavailable(`Could not store dead letter ${id}.`);
+  return { id, known };
+}
+
+/** Reconstructs the message that the consumer originally received, as far as possible. */
+function unwrap(delivered: Message): Message {
+  const message = decodeEmbeddedMessage(delivered) ?? delivered;
+  const { attributes } = message;
+  const pubsubAttributes = Object.keys(attributes).filter((name) => name.startsWith(PUBSUB_ATTRIBUTE_PREFIX));
+  const publishedMs = parseTimestamp(attributes[`${PUBSUB_ATTRIBUTE_PREFIX}TopicPublishTime`] ?? '');
+  return {
+    ...message,
+    attributes: without(attributes, [...TOOLKIT_ATTRIBUTES, ...pubsubAttributes]),
+    ...(publishedMs !== undefined && { publishTime: new Date(publishedMs) }),
+  };
+}
+
+function decodeEmbeddedMessage({ attributes, data }: Message): Message | undefined {
+  if (attributes[ATTRIBUTE.deadLetterEncoding] !== WHOLE_MESSAGE) return undefined;
+  try {
+    const message = decodeMessage(data);
+    checkTypes({ ...message, topic: '-' });
+    is.anyText('orderingKey', message.orderingKey ?? '');
+    is.number('publishTime', message.publishTime.getTime());
+    return message;
+  } catch {
+    // Any publisher can set the attribute. Such a message is kept as it came.
+    return undefined;
+  }
+}
+
+function causeOf({ description }: Desk, attributes: Attributes, defaultConsumer: string) {
+  const subscription = attributes[`${PUBSUB_ATTRIBUTE_PREFIX}Subscription`];
+  const bySubscription = description.functions.find(({ source }) => source.endsWith(`/${subscription}`));
+  const claimedConsumer =
+    attributes[ATTRIBUTE.deadLetterConsumer] || (bySubscription?.consumer ?? defaultConsumer);
+  const findConsumer = (name: string) =>
+    description.functions.find((candidate) => candidate.consumer === name);
+  const [defaultConfig, claimedConfig] = [findConsumer(defaultConsumer), findConsumer(claimedConsumer)];
+  // Pub/Sub forwards a publisher's attributes. A forged attribute must not direct a retry to another topic's consumer.
+  const consumer =
+    defaultConfig && claimedConfig && defaultConfig.deadLetterTopic !== claimedConfig.deadLetterTopic
+      ? defaultConsumer
+      : claimedConsumer;
+  const consumerConfig = findConsumer(consumer);
+  const [reason, error] =
+    subscription === undefined
+      ? ['UNKNOWN', '']
+      : ['MAX_DELIVERY_ATTEMPTS', 'the subscription gave the message up; the log of its function says why'];
+  return {
+    consumer: truncate(consumer),
+    source: truncate(attributes[ATTRIBUTE.deadLetterSource] ?? consumerConfig?.source ?? subscription ?? ''),
+    reason: truncate(attributes[ATTRIBUTE.deadLetterReason] ?? reason),
+    error: truncate(attributes[ATTRIBUTE.deadLetterError] ?? error),
+    ...(subscription !== undefined &&
+      consumerConfig && { hasReturned: !consumerConfig.source.endsWith(`/${subscription}`) }),
+  };
+}
+
+function keyOf({ attributes }: Message): string | undefined {
+  const key =
+    attributes[ATTRIBUTE.sequenceKey] ?? attributes[ATTRIBUTE.scheduleKey] ?? attributes[ATTRIBUTE.dedupId];
+  return key && truncate(key);
+}
+
+const truncate = (text: string): string => truncateText(text, LIMITS.attributeValueBytes);

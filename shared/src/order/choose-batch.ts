@@ -1,0 +1,143 @@
+/** Step 3 of the plan: chooses the numbers of the next batch, and the host for its held messages. Pure. */
+import type { BatchEntry } from './batch.ts';
+import {
+  type DeliveryOutcome,
+  type Draft,
+  heldAt,
+  needHeldPage,
+  type PlanPrerequisite,
+  type PlanInput,
+} from './draft.ts';
+import type { WaitingDeliveries } from './classify-deliveries.ts';
+import type { Delivery, Visit } from './mailbox.ts';
+import type { Permit } from './permits.ts';
+import { hasLiveLease, isMoving, isSuspect } from './stream-state.ts';
+
+export type BatchChoice = Readonly<{
+  kind: 'choice';
+  /** Empty if nothing starts in this cycle. */
+  entries: readonly BatchEntry[];
+  host: Delivery | Visit | undefined;
+  /** The lease of another process has expired, and this worker may take the stream over. */
+  takesOver: boolean;
+  /** A number could start but needs a permit first. */
+  asks?: PermitRequest;
+  /** A delivery could start but must wait, because another stream's message is running alone. */
+  waits?: true;
+}>;
+
+/** `starter` leaves the worker and returns when it has the permit. */
+export type PermitRequest = Readonly<{ starter: Delivery | Visit; permit: Permit }>;
+
+/** The maximum batch size. A batch is one commit, and its writes must stay well below any store's limit. */
+const MAX_BATCH_SIZE = 50;
+
+const NO_BATCH: BatchChoice = { kind: 'choice', entries: [], host: undefined, takesOver: false };
+
+/**
+ * Chooses consecutive held or delivered numbers, starting after `last`. If the first number has failed or crashed
+ * before, the batch contains only that number, so it cannot harm the others.
+ */
+export function chooseBatch(
+  situation: PlanInput,
+  draft: Draft,
+  waiting: WaitingDeliveries,
+): BatchChoice | PlanPrerequisite {
+  const { view, policy, running, isStopping, mayStart, nowMs } = situation;
+  const { state } = draft;
+  const takesOver = state.lease !== null && !draft.isOwner;
+  const visit = hasTimeToHost(situation, situation.visit) ? situation.visit : undefined;
+  if (running !== undefined || isStopping || state.blocked !== null || nowMs < state.nextTryAt)
+    return NO_BATCH;
+  if (takesOver && (hasLiveLease(state, nowMs) || visit === undefined)) return NO_BATCH;
+  // The process that received the next number starts it. If every holder tried, their transactions would deadlock.
+  const hasNext = situation.mailbox.some(({ arrival }) => arrival.number === state.last + 1);
+  if (situation.mayHoldFast && !hasNext && isMoving(state, nowMs)) return NO_BATCH;
+
+  const startsAlone = takesOver || state.attempts > 0 || isSuspect(state);
+  // With a single attempt, a number must not share a batch with others that could crash the process.
+  const maxEntries = startsAlone || policy.maxAttempts === 1 ? 1 : MAX_BATCH_SIZE;
+  const entries: BatchEntry[] = [];
+  let host: BatchChoice['host'];
+  for (let number = state.last + 1; entries.length < maxEntries; number += 1) {
+    const delivery = waiting.first.get(number);
+    const held = heldAt(draft, view, number);
+    if (held === 'unknown') {
+      if (delivery === undefined) host ??= chooseHost(situation, draft, waiting, entries);
+      if (delivery === undefined && host === undefined) break;
+      return needHeldPage(view, number, policy.pageSize);
+    }
+    if (held !== 'absent') {
+      // A number that has failed, or killed its process, must not use up the delivery attempts of other messages.
+      if (startsAlone && visit === undefined) break;
+      host ??= chooseHost(situation, draft, waiting, entries);
+      if (host === undefined) break;
+      entries.push({ number, hash: held.hash, held });
+      continue;
+    }
+    if (delivery === undefined) break;
+    // Only a visit starts a suspect. Until then the suspect is held, if it fits the store.
+    if (isSuspect(state) && visit === undefined && delivery.form() !== 'tooLarge') {
+      if (delivery.form() === undefined) return { kind: 'encode', deliveries: [delivery] };
+      break;
+    }
+    entries.push({ number, hash: delivery.arrival.hash, delivery });
+  }
+  if (entries.length === 0) return { ...NO_BATCH, takesOver };
+  const starter = visit ?? entries[0]?.delivery;
+  const currentPermit = starter?.permit ?? 'open';
+  const isSuspected = takesOver || isSuspect(state);
+  const requiredPermit = isSuspected
+    ? permitFor(state.attempts + (takesOver ? 1 : 0), policy.maxAttempts)
+    : 'open';
+  // A permit covers one number, which has already run.
+  const isPermitUsed = currentPermit !== 'open' && situation.progress !== undefined;
+  if (mayStart && currentPermit === requiredPermit && !isPermitUsed)
+    return { kind: 'choice', entries, host, takesOver };
+  if (starter === undefined) return NO_BATCH;
+  if (starter === visit || requiredPermit !== 'open' || currentPermit !== 'open')
+    return { ...NO_BATCH, asks: { starter, permit: requiredPermit } };
+  return { ...NO_BATCH, waits: true };
+}
+
+/**
+ * Returns the permit that a suspect needs after `starts` attempts. Its last attempt runs alone, so that another
+ * message's crash cannot use up that attempt.
+ */
+function permitFor(starts: number, maxAttempts: number): Permit {
+  if (starts === maxAttempts - 1) return 'alone';
+  return starts >= 2 && starts < maxAttempts ? 'turn' : 'open';
+}
+
+/**
+ * Chooses the host for held messages. It prefers a visit, then the pending delivery with the most time left. As a last
+ * resort it delays the outcome of a finished delivery.
+ */
+function chooseHost(
+  situation: PlanInput,
+  draft: Draft,
+  waiting: WaitingDeliveries,
+  entries: readonly BatchEntry[],
+): BatchChoice['host'] {
+  if (hasTimeToHost(situation, situation.visit)) return situation.visit;
+  const batchDeliveries = entries.flatMap(({ delivery }) => delivery ?? []);
+  const pendingDeliveries = [...batchDeliveries, ...waiting.first.values(), ...waiting.later];
+  return (
+    withMostTime(situation, pendingDeliveries) ??
+    withMostTime(
+      situation,
+      draft.answers.filter(canBeDelayed).map(({ delivery }) => delivery),
+    )
+  );
+}
+
+/** A delivery that must be retried should be nacked immediately. */
+const canBeDelayed = ({ outcome }: DeliveryOutcome): boolean => outcome.kind !== 'retry';
+
+const withMostTime = (situation: PlanInput, deliveries: readonly Delivery[]): Delivery | undefined =>
+  deliveries
+    .filter((delivery) => hasTimeToHost(situation, delivery))
+    .toSorted((left, right) => right.startUntil - left.startUntil)[0];
+
+export const hasTimeToHost = ({ monotonic }: PlanInput, host: Delivery | Visit | undefined): boolean =>
+  host !== undefined && !host.isOver() && monotonic < host.startUntil;

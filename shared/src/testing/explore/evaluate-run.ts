@@ -1,0 +1,116 @@
+/**
+ * Evaluates a finished run, in memory or on the local stack. It compares the run with the fault-free run and calls the
+ * user's invariants.
+ */
+import { textOf } from '../../core/errors.ts';
+import type { Message } from '../../core/message.ts';
+import type { PlannedFault } from './case-name.ts';
+import type { AppliedCalls, Effects, Service } from './effect.ts';
+import { compareWithBaseline, type RunFacts } from './run-comparison.ts';
+import { originalsOf } from './messages.ts';
+import type { MessageOutcome, Observed, PublishedMessage } from './observed.ts';
+import { jsonOf } from './format-value.ts';
+import type { Line, Step, Violation, World } from './world.ts';
+
+/** The result of a run, which your invariants receive. */
+export type Seen = Readonly<{
+  effects: Readonly<Record<string, AppliedCalls>>;
+  /** Every message that was published, including duplicates. */
+  published: readonly PublishedMessage[];
+  deadLetters: readonly PublishedMessage[];
+  /**
+   * Each message's outcome, such as `ack handled`, `dead letter CODE`, `dead job CODE` or `saga completed`. An
+   * unfinished message has undefined.
+   */
+  outcomes: readonly MessageOutcome[];
+  /** The committed documents, by ID. It is empty if the stage has no transactions. */
+  documents: Readonly<Record<string, unknown>>;
+}>;
+
+/** A check that runs at the end of each run. It fails if it returns false, throws or rejects. */
+export type Invariant<Sight extends Seen = Seen> = (seen: Sight) => boolean | void | Promise<boolean | void>;
+
+/** What every run of one exploration has in common. */
+export type Scenario = Readonly<{
+  effects: Effects;
+  messages: readonly Message[];
+  invariants: Readonly<Record<string, Invariant>>;
+}>;
+
+/** `baseline` is the work of the fault-free run. It is absent for that run itself. */
+export type RunOptions = Readonly<{ isTraced: boolean; baseline?: RunFacts }>;
+
+export type RunResult = Readonly<{
+  steps: readonly Step[];
+  lines: readonly Line[];
+  violations: readonly Violation[];
+  facts: RunFacts;
+  unreached: readonly PlannedFault[];
+  /** Every applied call, message and document in full, where the lines of a trace are shortened. */
+  results(): readonly string[];
+  /** An `effect.method` that was applied twice with equal arguments. */
+  repeated(): string | undefined;
+  sharedKeys: Service['sharedKeys'];
+}>;
+
+type FinishedRun = Readonly<{
+  world: World;
+  observed: Observed;
+  services: ReadonlyMap<string, Service>;
+  documents: Seen['documents'];
+  /** The documents at the beginning, where all of them are the user's. */
+  before?: Seen['documents'];
+}>;
+
+export async function evaluateRun(
+  { messages, invariants }: Scenario,
+  { world, observed, services, documents, before }: FinishedRun,
+  { baseline }: RunOptions,
+): Promise<RunResult> {
+  const originals = originalsOf(messages);
+  // With several messages a fault may change their order, and so rightly change what is written.
+  const changedCount =
+    before !== undefined && originals.every((index) => index === 0)
+      ? Object.keys({ ...before, ...documents }).filter((id) => jsonOf(before[id]) !== jsonOf(documents[id]))
+          .length
+      : undefined;
+  const facts = observed
+    .facts()
+    .map((messageFacts, index) =>
+      index === 0 && changedCount !== undefined ? { ...messageFacts, changed: changedCount } : messageFacts,
+    );
+  if (baseline !== undefined) compareWithBaseline(world, facts, baseline);
+  const { published, deadLetters } = observed;
+  const outcomes = originals.map((index) => observed.outcomes[index]);
+  const seen: Seen = { effects: Object.fromEntries(services), published, deadLetters, outcomes, documents };
+  for (const [name, invariant] of Object.entries(invariants)) {
+    try {
+      const result = await invariant(seen);
+      if (result !== undefined && !result) world.broke(name, `The invariant returned ${jsonOf(result)}.`);
+    } catch (error) {
+      world.broke(name, textOf(error));
+    }
+  }
+  const { steps, lines, violations } = world;
+  const calls = (): readonly string[] =>
+    [...services].flatMap(([name, { applied }]) =>
+      applied.map(({ method, args }) => `${name}.${method}(${args.map(jsonOf).join(', ')})`),
+    );
+  return {
+    steps,
+    lines,
+    violations,
+    facts,
+    unreached: world.unreached(),
+    sharedKeys: [...services.values()].flatMap(({ sharedKeys }) => sharedKeys),
+    results: () => [
+      ...calls(),
+      ...published.map(({ topic, data }) => `publish ${topic} ${Buffer.from(data).toString()}`),
+      ...Object.entries(documents).map(([id, value]) => `document ${id} ${jsonOf(value)}`),
+    ],
+    repeated: () =>
+      calls()
+        .find((call, index, all) => all.indexOf(call) < index)
+        ?.split('(')[0],
+  };
+}

@@ -1,0 +1,220 @@
+/**
+ * Executes one run in memory: it delivers the messages and injects the planned faults. The run must finish within one
+ * virtual hour after the last message is due.
+ */
+import { ATTRIBUTE, parseDeliveryOptions, without } from '../../core/attributes.ts';
+import { type Clock, sleep } from '../../core/clock.ts';
+import { textOf } from '../../core/errors.ts';
+import type { Message, OutgoingMessage } from '../../core/message.ts';
+import type { Publisher } from '../../publish/publisher.ts';
+import type { PlannedFault } from './case-name.ts';
+import { type RunningProcess, subscription } from './deliveries.ts';
+import { openServices } from './effect.ts';
+import { type Machine, startMachine } from './machine.ts';
+import { originalsOf, SOURCE, TOPIC } from './messages.ts';
+import { observe } from './observed.ts';
+import type { Level } from './search.ts';
+import type { RunContext, Service, Stage } from './stage.ts';
+import { evaluateRun, type RunResult, type RunOptions, type Scenario } from './evaluate-run.ts';
+import { createWorld, BUILT_IN_INVARIANTS, type World } from './world.ts';
+
+/** The second argument of the `handler` option. */
+export type HandlerParts = Readonly<{
+  /** The simulated process's clock. Use it instead of real timers if your handler waits. */
+  clock: Clock;
+  /** A publisher for handlers that publish directly. */
+  publisher: Publisher;
+}>;
+
+export type RunSetup<Given> = Scenario &
+  Readonly<{
+    stage: Stage<Given>;
+    makeHandler(effects: Readonly<Record<string, object>>, parts: HandlerParts): Given;
+    documents: RunContext['documents'];
+  }>;
+
+type StartedProcess = RunningProcess & Readonly<{ service: Service }>;
+
+/** Returns a process that is awake, another one than `avoid` where there is one. */
+type PickProcess = (avoid?: Machine) => StartedProcess;
+
+/** Two processes: while one stalls, the other one takes over. */
+const PROCESSES = 2;
+const RUN_LIMIT_MS = 3_600_000;
+const POLL_INTERVAL_MS = 15_000;
+
+export const inMemoryLevel = <Given>(setup: RunSetup<Given>): Level => ({
+  messages: setup.messages,
+  isDeterministic: true,
+  order: 'by fault',
+  play: (faults, options) => runCase(setup, faults, options),
+});
+
+async function runCase<Given>(
+  setup: RunSetup<Given>,
+  faults: readonly PlannedFault[],
+  options: RunOptions,
+): Promise<RunResult> {
+  const { stage, makeHandler, effects, messages } = setup;
+  const world = createWorld(faults, options.isTraced);
+  const { clock } = world;
+  const services = openServices(world, effects);
+  const originals = originalsOf(messages);
+  const indices = new Map(messages.map(({ id }, index) => [id, originals[index]]));
+  const dueTimes = messages.map(dueTimeOf);
+
+  const deliverInternally = ({ topic: _topic, data, ...rest }: OutgoingMessage, index: number): void => {
+    const id = `published-${indices.size - messages.length + 1}`;
+    indices.set(id, index);
+    const publishTime = new Date(Math.ceil(clock.now()));
+    inbound.receive({ ...rest, data: Buffer.from(data), id, publishTime, subscription: SOURCE }, index, 0);
+  };
+  const observed = observe(world, messages.length, services, (message, index) => {
+    const isRouted = openStage.routes?.(message) === true;
+    if (!isRouted && message.topic !== TOPIC) return false;
+    const deliverAt = isRouted ? message.attributes[ATTRIBUTE.deliverAt] : undefined;
+    if (deliverAt === undefined) deliverInternally(message, index);
+    else {
+      const due = { ...message, attributes: without(message.attributes, [ATTRIBUTE.deliverAt]) };
+      clock.after(Date.parse(deliverAt) - clock.now(), () => isFinished() || deliverInternally(due, index));
+    }
+    return true;
+  });
+
+  const slots: StartedProcess[] = [];
+  let starts = 0;
+  const start = (slot: number): StartedProcess => {
+    starts += 1;
+    const machine = startMachine(world, `process-${starts}`);
+    const publisher = observed.publisherFor(machine);
+    const doubles = Object.fromEntries(
+      [...services].map(([name, service]) => [name, service.doubleFor(machine)]),
+    );
+    const service = openStage.start(
+      machine,
+      publisher,
+      makeHandler(doubles, { clock: machine.clock, publisher }),
+    );
+    const started: StartedProcess = { machine, deliver: service.deliver, service };
+    slots[slot] = started;
+    machine.onDeath(() => void start(slot));
+    return started;
+  };
+  // The second process begins when it is needed: most runs need one.
+  const pick: PickProcess = (avoid) => {
+    const chosen = slots.find(({ machine }) => machine.isAwake() && machine !== avoid);
+    if (chosen !== undefined) return chosen;
+    if (slots.length < PROCESSES) return start(slots.length);
+    return slots.find(({ machine }) => machine.isAwake()) ?? slots[0] ?? start(0);
+  };
+  const openStage = stage.open({
+    world,
+    observed,
+    messages,
+    documents: stage.hasDocuments === true ? structuredClone(setup.documents) : {},
+    indexOf: (message) => indices.get(message.id),
+    dueMs: (message) => dueTimes[indices.get(message.id) ?? -1],
+    run: (kind, index, work) => runInBackground(world, pick, { kind, index, work }),
+  });
+  const inbound = subscription({
+    world,
+    observed,
+    pick,
+    canOvertake: messages.length > 1 || openStage.routes !== undefined,
+  });
+  const isFinished = (): boolean => inbound.isEmpty() && openStage.hasWork?.() !== true;
+
+  for (const [index, message] of messages.entries())
+    inbound.receive(message, originals[index] ?? index, index);
+  if (await runUntil(isFinished, world, pick, dueTimes)) {
+    for (const { service } of slots) service.stop?.();
+    // Let stalled processes resume and late calls arrive.
+    await clock.runToIdle(RUN_LIMIT_MS);
+  } else {
+    const unfinishedWork = inbound.isEmpty()
+      ? 'every message is acknowledged, but stored work is unfinished'
+      : 'a message is not acknowledged';
+    world.broke(BUILT_IN_INVARIANTS.ends, `After one virtual hour, ${unfinishedWork}.`);
+  }
+  openStage.check?.();
+  return evaluateRun(
+    setup,
+    { world, observed, services, documents: openStage.documents?.() ?? {}, before: setup.documents },
+    options,
+  );
+}
+
+/** Advances the clock and runs the background passes. Returns false if the time limit comes before the work ends. */
+async function runUntil(
+  isFinished: () => boolean,
+  world: World,
+  pick: PickProcess,
+  dueTimes: readonly (number | undefined)[],
+): Promise<boolean> {
+  const { clock } = world;
+  const milestones = [clock.now(), ...dueTimes.filter((due) => due !== undefined)].toSorted((a, b) => a - b);
+  /** Pauses double while a message is not due yet, so a month costs some twenty passes. */
+  const waitForNextPass = (everyMs: number): Promise<void> => {
+    const now = clock.now();
+    const last = milestones.findLast((milestone) => milestone <= now) ?? now;
+    const next = milestones.find((milestone) => milestone > now) ?? now;
+    return sleep(clock, Math.max(everyMs, Math.min(now - last, next - now)));
+  };
+  let isStopped = false;
+  const repeat = async (kind: string, everyMs: number, passIndex: number): Promise<void> => {
+    const work = async ({ passes }: Service) =>
+      passes?.[passIndex]?.run().catch((error: unknown) => world.say(`the ${kind} failed: ${textOf(error)}`));
+    for (await waitForNextPass(everyMs); !isStopped; await waitForNextPass(everyMs))
+      await runInBackground(world, pick, { kind, index: undefined, work }).catch(() => undefined);
+  };
+  for (const [passIndex, { name, everyMs }] of (pick().service.passes ?? []).entries())
+    void repeat(name, everyMs, passIndex);
+  const waitUntilFinished = async (): Promise<true> => {
+    while (!isFinished()) {
+      // Starts the second process when the first one stalls: a worker gets no delivery that would.
+      pick();
+      await waitForNextPass(POLL_INTERVAL_MS);
+    }
+    return true;
+  };
+  const isDone = await clock
+    .until(waitUntilFinished(), Math.max(...milestones) - clock.now() + RUN_LIMIT_MS)
+    .catch(() => false);
+  isStopped = true;
+  return isDone;
+}
+
+type BackgroundWork<Value> = Readonly<{
+  kind: string;
+  index: number | undefined;
+  work(service: Service): Promise<Value>;
+}>;
+
+/** A pass or a task, in one of the processes. Rejects when its process dies. */
+function runInBackground<Value>(
+  world: World,
+  pick: PickProcess,
+  background: BackgroundWork<Value>,
+  avoid?: Machine,
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    const { machine, service } = pick(avoid);
+    const activity = world.begin(background.kind, background.index, (afterMs) => {
+      world.clock.after(
+        afterMs,
+        () => void runInBackground(world, pick, background, machine).catch(() => undefined),
+      );
+    });
+    machine.onDeath(() => reject(new Error('the process has died')));
+    world.within(activity, () => machine.run(() => void background.work(service).then(resolve, reject)));
+  });
+}
+
+/** Returns no due time for a message with invalid attributes, because the stage rejects it. */
+function dueTimeOf(message: Message): number | undefined {
+  try {
+    return parseDeliveryOptions(message).deliverAtMs;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * Executes one run on the local stack. The kit delivers one message at a time to a real process, so every gRPC call
+ * belongs to that delivery and no timer is needed to detect the end. Between rounds of deliveries, it moves the clock
+ * past the leases and runs the service's sweep.
+ */
+import { describedOptionError, TransientError } from '../../core/errors.ts';
+import type { FaultKind, PlannedFault } from '../explore/case-name.ts';
+import { openServices } from '../explore/effect.ts';
+import {
+  RESULT_SUFFIXES,
+  REDELIVERY_DELAY_MS,
+  describeFault,
+  type Call,
+  STALL_MS,
+} from '../explore/machine.ts';
+import { observe } from '../explore/observed.ts';
+import { evaluateRun, type RunResult, type RunOptions, type Scenario } from '../explore/evaluate-run.ts';
+import {
+  type Activity,
+  DELIVERY,
+  createWorld,
+  BUILT_IN_INVARIANTS,
+  type StepKind,
+} from '../explore/world.ts';
+import {
+  ACTIONS,
+  kindOf,
+  type LocalStack,
+  publishedBy,
+  type Rpc,
+  type RpcDecision,
+  resourceOf,
+} from './local-stack.ts';
+import type { Processes, ServiceProcess } from './processes.ts';
+import type { ServiceResponse, EffectCall, ToService } from './protocol.ts';
+
+export type StackRunSetup = Scenario & Readonly<{ stack: LocalStack; processes: Processes }>;
+
+/** A delivery or a sweep in its process. `index` is the place of a delivery's message. */
+type Work = Readonly<{ process: ServiceProcess; activity: Activity; index: number | undefined }>;
+
+/** The pauses after the rounds of deliveries: each longer than a lease, and an hour together. */
+const ROUND_DELAYS_MS = [75_000, 75_000, 150_000, 300_000, 600_000, 1_200_000, 1_200_000];
+/** A gRPC call does not identify its message, so all work counts toward the first message and totals are compared. */
+const FIRST_MESSAGE = 0;
+
+/**
+ * A crash after a call leaves the same state as a crash before the next step, so it runs only if `EXPLORE` names it.
+ * Late calls are not supported on the stack.
+ */
+const NOT_SEARCHED: ReadonlySet<FaultKind> = new Set(['crash-after', 'late']);
+
+export async function runOnStack(
+  setup: StackRunSetup,
+  faults: readonly PlannedFault[],
+  options: RunOptions,
+): Promise<RunResult> {
+  const { stack, processes, messages } = setup;
+  const inMemoryOnly = faults.filter(({ kind }) => kind === 'late' || kind === 'duplicate');
+  const world = createWorld(
+    faults.filter((fault) => !inMemoryOnly.includes(fault)),
+    true,
+  );
+  const services = openServices(world, setup.effects);
+  const observed = observe(world, messages.length, services, () => false);
+  const initializedProcesses = new Set<ServiceProcess>();
+  /** The last one runs; those before it have stalled. */
+  const activeWork: Work[] = [];
+
+  const setClock = (process: ServiceProcess): void =>
+    process.tell({ kind: 'clock', aheadMs: Math.round(stack.clock.now() - Date.now()) });
+  const advance = async (milliseconds: number): Promise<void> => {
+    await Promise.all([stack.clock.advance(milliseconds), world.clock.advance(milliseconds)]);
+    for (const process of initializedProcesses) setClock(process);
+  };
+
+  /** Registers a step and returns its fault. During a stall another process gets the message. A sweep has no faults. */
+  const step = async (
+    { activity, index }: Work,
+    name: string,
+    kind: StepKind,
+    description: string,
+  ): Promise<FaultKind | undefined> => {
+    if (index === undefined) return undefined;
+    const { fault } = world.within(activity, () => world.step(name, kind));
+    const line = fault && describeFault(fault, name, () => description);
+    if (line !== undefined) world.say(line, activity);
+    if (fault === 'stall') {
+      await advance(STALL_MS);
+      await deliver(index);
+    }
+    return fault;
+  };
+
+  const onCall = async (rpc: Rpc): Promise<RpcDecision> => {
+    const work = activeWork.at(-1);
+    // Firestore's client does not wait for a rollback, so one may arrive during the next delivery.
+    if (work === undefined || rpc.method === 'Rollback') return {};
+    const [name, kind] = [`${rpc.service}/${rpc.method}`, kindOf(rpc)];
+    const description = `${name} ${resourceOf(rpc)}`;
+    const fault = await step(work, name, kind, description);
+    const action = fault && ACTIONS[fault];
+    if (kind === 'read') {
+      if (action === undefined && work.index !== undefined) world.say(description, work.activity);
+      return { action };
+    }
+    const applied = (status: string): void => {
+      world.say(`${description} → ${status}${(fault && RESULT_SUFFIXES[fault]) ?? ''}`, work.activity);
+      if (status === 'OK') for (const message of publishedBy(rpc)) observed.sent(message, FIRST_MESSAGE);
+    };
+    return { action, applied };
+  };
+
+  const onEffect = async (work: Work, { effect, method, args }: EffectCall): Promise<unknown> => {
+    const call = async <Value>({ name, kind, about, apply, answer }: Call<Value>): Promise<Value> => {
+      const fault = await step(work, name, kind, about());
+      if (fault !== 'crash-before' && fault !== 'error') {
+        const pendingResult = apply();
+        world.say(
+          `${about()} → ${await pendingResult.then(answer, String)}${(fault && RESULT_SUFFIXES[fault]) ?? ''}`,
+        );
+        if (fault !== 'crash-after' && fault !== 'lost-reply') return pendingResult;
+      }
+      if (fault === 'crash-before' || fault === 'crash-after') await work.process.kill();
+      throw new TransientError('UNAVAILABLE', `${name} got no reply.`);
+    };
+    return world.within(work.activity, () => services.get(effect)?.invoke({ call }, method, args));
+  };
+
+  /** Has an idle process do one delivery or sweep. The answer is undefined when the process died. */
+  const perform = async (
+    request: ToService,
+    index?: number,
+  ): Promise<readonly [Work, ServiceResponse | undefined]> => {
+    const process = processes.idle();
+    if (!initializedProcesses.has(process)) {
+      initializedProcesses.add(process);
+      setClock(process);
+      if ((await process.ask({ kind: 'begin', effects: [...services.keys()] })) === undefined)
+        throw describedOptionError(
+          'module',
+          `a module that fails to start:\n${process.describeExit()}\n`,
+          'a module that exports service()',
+        );
+    }
+    const work = {
+      process,
+      index,
+      activity: world.begin(index === undefined ? 'sweep' : DELIVERY, FIRST_MESSAGE),
+    };
+    activeWork.push(work);
+    const response = await process.ask(request, (call) => onEffect(work, call));
+    activeWork.splice(activeWork.indexOf(work), 1);
+    const exitReason = response === undefined ? process.describeExit() : undefined;
+    if (exitReason !== undefined) world.say(`the process exited unexpectedly: ${exitReason}`, work.activity);
+    return [work, response];
+  };
+
+  const deliver = async (index: number): Promise<void> => {
+    const message = messages[index];
+    if (message === undefined) return;
+    const [work, answer] = await perform({ kind: 'deliver', message }, index);
+    if (answer === undefined) return;
+    if (!answer.isDone) return world.say(answer.text, work.activity);
+    const fault = await step(work, 'ack', 'ack', 'ack');
+    if (fault === 'crash-before') return work.process.kill();
+    if (fault === 'error') return;
+    world.say(answer.text, work.activity);
+    observed.ended(index, observed.outcomes[index] ?? answer.text);
+    if (fault !== 'again') return;
+    await advance(REDELIVERY_DELAY_MS);
+    await deliver(index);
+  };
+
+  const runUntilFinished = async (): Promise<boolean> => {
+    for (const delayMs of ROUND_DELAYS_MS) {
+      for (const index of messages.keys()) if (observed.outcomes[index] === undefined) await deliver(index);
+      await advance(delayMs);
+      const [{ activity }, sweepResponse] = await perform({ kind: 'sweep' });
+      if (sweepResponse?.text) world.say(sweepResponse.text, activity);
+      if (sweepResponse?.isDone === true && !observed.outcomes.includes(undefined)) return true;
+    }
+    return false;
+  };
+
+  const detach = stack.faults.attachCaller({ kill: async () => activeWork.at(-1)?.process.kill(), onCall });
+  if (!(await runUntilFinished().finally(detach)))
+    world.broke(
+      BUILT_IN_INVARIANTS.ends,
+      'After one virtual hour, a message is not acknowledged or the sweep has unfinished work.',
+    );
+  const runResult = await evaluateRun(
+    setup,
+    { world, observed, services, documents: stack.documents() },
+    options,
+  );
+  return {
+    ...runResult,
+    unreached: [...runResult.unreached, ...inMemoryOnly],
+    steps: runResult.steps.map((recordedStep) => ({
+      ...recordedStep,
+      faults: recordedStep.faults.filter((kind) => !NOT_SEARCHED.has(kind)),
+    })),
+    violations: runResult.violations.map(({ invariant, text }) => ({ invariant, text })),
+  };
+}

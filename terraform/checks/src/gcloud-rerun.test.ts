@@ -1,0 +1,168 @@
+/**
+ * Tests `deploy/gcloud.sh` in a project that already has resources. It creates nothing twice and restores changed
+ * settings. If an existing resource with the same name is incompatible, it stops before its first change.
+ */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { WITH_APIS } from './gcloud-project/failure-points.ts';
+import { type Faults, type Projects, projects } from './gcloud-project/project.ts';
+
+const REDIS = ['--redis', 'net:sub', '--function', 'orders-once:dedup:orders:orders-unique'];
+const PIPE = ['--function', 'pay:pipeline:payments:payments-ready', '--env', 'pay:ORDER_START=counter'];
+const URL_SECRET = 'rediss://:pass-word@10.0.0.3:6378';
+
+const all = await projects();
+after(async () => all.close());
+const ready = await all.project(WITH_APIS);
+const run: Projects['run'] = async (args, options) => all.run(args, { state: ready, ...options });
+
+test('a second run creates nothing and does not store the Redis password again', async () => {
+  const first = await run(REDIS);
+  const second = await run(REDIS, { state: first.state });
+  assert.equal(second.code, 0, second.err);
+  assert.deepEqual(
+    second.changes.filter((line) => / create\b|versions add/.test(line) && !/identity create/.test(line)),
+    [],
+  );
+  assert.equal(await readFile(join(first.state, 'value guarantees-redis-url'), 'utf8'), URL_SECRET);
+  assert.equal(await readFile(join(first.state, 'value guarantees-redis-ca'), 'utf8'), 'first\nsecond');
+  for (const { out, err, changes } of [first, second]) {
+    assert.doesNotMatch(`${out}${err}${changes.join()}`, /pass-word/);
+  }
+});
+
+test('a second run reapplies the settings of existing queues, subscriptions and alerts', async () => {
+  const first = await run(PIPE);
+  const { changes } = await run([...PIPE, '--notification-channels=projects/p/notificationChannels/7'], {
+    state: first.state,
+  });
+  const of = (start: string): string => changes.find((line) => line.startsWith(start)) ?? '';
+  assert.match(
+    of('tasks queues update delay '),
+    /--max-attempts=-1 .*--clear-max-retry-duration.*--clear-http-uri/,
+  );
+  assert.match(of('pubsub subscriptions update pay-dead-letters'), /--expiration-period=never/);
+  assert.match(of('pubsub subscriptions update pay-push'), /--ack-deadline=90.*--dead-letter-topic=pay-dead/);
+  assert.match(of('alpha monitoring policies update'), /--set-notification-channels=projects\/p\/notif/);
+});
+
+test('a deployment moves traffic to the new revisions, and does not wait for Firestore fields', async () => {
+  const { out } = await run([...PIPE, '--republisher=cloud-run', '--dry-run']);
+  assert.match(out, /^gcloud functions deploy pay .* --serve-all-traffic-latest-revision /m);
+  assert.match(
+    out,
+    /^gcloud run deploy republisher .*\ngcloud run services update-traffic republisher .* --to-latest/m,
+  );
+  const fields = out.match(/^gcloud firestore (indexes )?fields .*/gm) ?? [];
+  assert.ok(fields.length > 40);
+  assert.deepEqual(
+    fields.filter((line) => !line.includes(' --async')),
+    [],
+  );
+});
+
+test('a database that an earlier run created in another region causes a warning', async () => {
+  const first = await run(REDIS);
+  assert.doesNotMatch(first.err, /warning: The database/);
+  const { code, err } = await run([...REDIS, '--region=us-east1'], { state: first.state });
+  assert.equal(code, 0, err);
+  assert.match(err, /warning: The database pubsub-guarantees is in europe-west1, not us-east1/);
+});
+
+const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[] = [
+  [
+    'a subscription of another topic',
+    { ASKED: 'pubsub subscriptions describe pay-push', ANSWER: 'invoices' },
+    /pay-push belongs to the topic invoices, not payments, and Pub\/Sub cannot change that/,
+  ],
+  [
+    'a database in another mode',
+    { ASKED: 'firestore databases describe', ANSWER: 'DATASTORE_MODE STANDARD' },
+    /must use Native mode/,
+  ],
+  [
+    'a function of the first generation',
+    { ASKED: 'functions describe pay', ANSWER: 'GEN_1' },
+    /first-generation function named pay already exists/,
+  ],
+  [
+    'a region without Cloud Tasks',
+    { ASKED: 'tasks locations list', ANSWER: 'us-east1\nus-west1' },
+    /need Cloud Tasks, which is not available in europe-west1\. Use one of these regions: us-east1, us-west1/,
+  ],
+  [
+    'a region without Cloud Scheduler',
+    { ASKED: 'scheduler locations list', ANSWER: 'us-east1' },
+    /need Cloud Scheduler, which is not available in europe-west1/,
+  ],
+  ['Redis without TLS', { ASKED: 'redis instances describe', ANSWER: 'DISABLED net' }, /needs "SERVER_AUTH/],
+  [
+    'a gcloud that is too old for Redis',
+    { ASKED: 'version', ANSWER: 'Google Cloud SDK 528.0.0\nalpha 1\nbeta 1' },
+    /needs 558/,
+  ],
+  [
+    'a gcloud without alpha',
+    { ASKED: 'version', ANSWER: 'Google Cloud SDK 600.0.0\nbeta 1' },
+    /components install alpha/,
+  ],
+  [
+    'permissions that Google does not list',
+    { ASKED: 'curl', ANSWER: '{"error": "no such API"}' },
+    /Cannot test your permissions: \{"error": "no such API"\}/,
+  ],
+];
+for (const [title, faults, says] of FIRST) {
+  test(`${title} ends the run before anything is changed`, async () => {
+    const { code, err, changes } = await run([...REDIS, ...PIPE], { faults });
+    assert.equal(code, 1);
+    assert.match(err, says);
+    assert.deepEqual(changes, []);
+  });
+}
+
+const REFUSED: readonly (readonly [args: readonly string[], says: RegExp])[] = [
+  [[...PIPE, '--notification-channels', '--dry-run'], /--notification-channels needs a value/],
+  [[...PIPE, '--notification-channels', 'my channel'], /Expected: projects\/P\/notificationChannels\/N/],
+  [[...PIPE, '--build-account', "it's me"], /Expected: the email address of a service account/],
+  [[...PIPE, '--queues', 'a,a'], /--queues: a is given twice/],
+  [[...PIPE, '--redis', 'net:sub'], /--redis applies only to dedup functions/],
+  [[...REDIS, '--redis', 'net'], /Expected: NETWORK:SUBNETWORK/],
+  [[...PIPE, '--function', 'republisher:dedup:one-topic:two-topic'], /the name republisher is reserved/],
+  [[...PIPE, '--function', 'abc:dedup:one-topic:abc-dead-letters'], /is the function's dead-letter topic/],
+  [[...PIPE, '--function', 'abc:dedup:google-topic:two-topic'], /google-topic is not a valid topic ID/],
+  [[...PIPE, '--env', 'pay:TARGET_TOPIC=x'], /TARGET_TOPIC is set by the script itself/],
+  [[...PIPE, '--env', 'pay:ORDER_STRAT=1'], /no function reads ORDER_STRAT/],
+  [[...REDIS, '--env', 'orders-once:ORDER_START=1'], /ORDER_START of .* only to fifo, pipeline/],
+  [[...PIPE, '--env', 'pay:ORDER_START=first'], /Use an integer from 1, or counter/],
+  [[...PIPE, '--env', 'pay=x'], /Expected: NAME:VARIABLE=VALUE/],
+  [[...PIPE, '--env', 'you:LOG_LEVEL=debug'], /there is no --function you/],
+  [[...PIPE, '--max-instances', 'pay:0'], /--max-instances is pay:0\. Expected: NAME:N/],
+  [[...PIPE, '--max-instances', 'you:3'], /--max-instances is you:3\. Expected: NAME:N/],
+  [[...PIPE, '--outbox', 'you:topic'], /with the name of a --function/],
+];
+for (const [args, says] of REFUSED) {
+  test(`an invalid argument is rejected before any change: ${says.source}`, async () => {
+    const { code, err, changes } = await run(args);
+    assert.equal(code, 1);
+    assert.match(err, says);
+    assert.deepEqual(changes, []);
+  });
+}
+
+test('--outbox gives a dedup function a sweep job and publish access to the listed topics', async () => {
+  const { code, err, changes } = await run([...REDIS, '--outbox=orders-once:orders,orders-unique']);
+  assert.equal(code, 0, err);
+  assert.ok(changes.some((line) => line.startsWith('scheduler jobs create http orders-once-sweep')));
+  assert.match(
+    changes.find((line) => line.startsWith('functions deploy')) ?? '',
+    /FIRESTORE_DATABASE=.*;OUTBOX=on;/,
+  );
+  const publishes = changes.filter((line) => /orders-once-run.*pubsub.publisher/.test(line));
+  assert.deepEqual(
+    [...new Set(publishes.map((line) => line.split(' ')[3]))],
+    ['orders-once-dead-letters', 'orders-unique', 'orders'],
+  );
+});
