@@ -1,6 +1,6 @@
 /**
  * Checks on the local stack that a Python publisher and a TypeScript publisher share one counter. The test needs
- * Google's Python clients, from the cache of `npm run test:polyglot` or the system's `python3`. Without them, it is
+ * Google's Python clients, from the cache of `npm test -- --lane polyglot` or the system's `python3`. Without them, it is
  * skipped.
  */
 import assert from 'node:assert/strict';

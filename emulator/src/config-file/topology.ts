@@ -5,7 +5,7 @@
 import type { DeployedSubscriber, FunctionKind } from '../model/index.js';
 import type { SubscriberConfig, Variables } from './config.ts';
 
-/** Subscriptions are created without an expiration policy. */
+/** A derived subscription. It is configured never to expire. */
 export type Subscription = Readonly<{
   name: string;
   topic: string;

@@ -5,7 +5,7 @@ import { type Message, PubSub } from '@google-cloud/pubsub';
 import { until } from '../until.ts';
 import { startToolkit } from './toolkit.ts';
 
-/** The count is 600 in `npm run test:deep`. Each message adds a step to the clock move. */
+/** The count is 600 in `npm test -- --lane deep`. Each message adds a step to the clock move. */
 const COUNT = Math.ceil(Number(process.env['TEST_SCHEDULES'] ?? 300) / 5);
 const DAY_MS = 86_400_000;
 

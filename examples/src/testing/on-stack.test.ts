@@ -1,6 +1,6 @@
 /**
  * Explores the Firestore examples with the real clients. Each crash needs a new process, so `npm test` samples a few
- * cases and `npm run test:kills` runs them all.
+ * cases and `npm test -- --lane kills` runs them all.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -178,7 +178,7 @@ test('the jobs example exports a scene once through its three roles under every 
   });
 });
 
-/** A saga has hundreds of fault cases. `npm test` samples some, and `npm run test:deep` runs them all. */
+/** A saga has hundreds of fault cases. `npm test` samples some, and `npm test -- --lane deep` runs them all. */
 const runs = Number(process.env['TEST_SCHEDULES'] ?? 50);
 
 for (const dish of ['rice', 'soup']) {

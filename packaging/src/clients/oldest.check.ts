@@ -1,5 +1,5 @@
 /**
- * `npm run test:oldest [-- CASE… FILE…]`: runs the adapters' test suites on older clients, in a copy of the working
+ * `npm test -- --lane oldest [CASE… FILE…]`: runs the adapters' test suites on older clients, in a copy of the working
  * tree. The clients come from the registry. Test files given as arguments replace each case's own list.
  */
 import assert from 'node:assert/strict';

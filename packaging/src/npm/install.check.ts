@@ -1,6 +1,6 @@
 /**
  * Installs the toolkit in an empty folder as a user would, and runs `init`, `dev` and `package` there. Dependencies come
- * from the registry. `npm run test:install` runs every case; `-- tarballs-pnpm git-npm` selects some.
+ * from the registry. `npm test -- --lane install` runs every case; `-- tarballs-pnpm git-npm` selects some.
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -3,7 +3,7 @@
  * release with their tests. Apart from `CORRECTIONS`, they are unchanged. They are type-checked and run against
  * today's tarballs. Programs that need `pubsub-guarantees dev` are listed in the folder's dev-runs.json.
  *
- * Run with `npm run test:releases`, which builds the packages first.
+ * Run with `npm test -- --lane releases`, which builds the packages first.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** `npm run test:projects [-- NAME… --test-name-pattern=PATTERN]`: packs once and runs the checks in this folder. */
+/** `npm test -- --lane projects [NAME… --test-name-pattern=PATTERN]`: packs once and runs the checks in this folder. */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The packed library installs and type-checks beside older clients. `npm run test:oldest` tests its behaviour there. */
+/** The packed library installs and type-checks beside older clients. `npm test -- --lane oldest` tests its behaviour there. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -10,7 +10,7 @@ import type { PayloadRef, PayloadStore } from '../payload/payload-store.ts';
 import { outgoingOf, type Row, type RowLimits, rowOf } from './rows.ts';
 
 /**
- * With the payload store's `KEEP_MS`, this makes 90 days. A row that is still pending then fails with
+ * With the payload store's `PAYLOAD_KEEP_MS`, this makes 90 days. A row that is still pending then fails with
  * `PAYLOAD_MISSING`.
  */
 const PAYLOAD_NEEDED_MS = 30 * 86_400_000;

@@ -9,7 +9,7 @@ import { after, describe, test } from 'node:test';
 import { EVERYTHING, kindsOf, WITH_APP } from './gcloud-project/failure-points.ts';
 import { contents, type Projects, projects, type Ran } from './gcloud-project/project.ts';
 
-/** `npm run test:deep` interrupts the script at every kind of command. */
+/** `npm test -- --lane deep` interrupts the script at every kind of command. */
 const IS_DEEP = Number(process.env['TEST_SCHEDULES'] ?? 300) >= 3_000;
 
 const all = await projects();

@@ -14,7 +14,7 @@ import { hasRedisServer, startRedis } from './redis-server.ts';
 // Without this, the clients probe for Google's metadata server and log a warning.
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The default is low because each kill starts a new process. `npm run test:kills` uses 50. */
+/** The default is low because each kill starts a new process. `npm test -- --lane kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 
 type Counts = Readonly<{ lost: readonly string[]; effects: number; recoveries: number; repeats: number }>;

@@ -6,7 +6,7 @@ import { playRows, rowMutants, rowsAsBuilt } from './row-play.ts';
 import { proveRows, rowPlaces } from './row-proof.ts';
 import { schedules } from './schedule.ts';
 
-/** `npm run test:deep` runs 3,000 schedules, and requires a crash at every await. */
+/** `npm test -- --lane deep` runs 3,000 schedules, and requires a crash at every await. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 /** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */

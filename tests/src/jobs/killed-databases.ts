@@ -34,7 +34,7 @@ export const DATABASES = [
   {
     name: 'the primary of three MongoDB servers',
     skip: hasMongod()
-      ? process.env['TEST_KILLS'] === undefined && 'long: npm run test:kills runs it'
+      ? process.env['TEST_KILLS'] === undefined && 'long: npm test -- --lane kills runs it'
       : NO_MONGOD,
     open: () => mongodb(3),
   },

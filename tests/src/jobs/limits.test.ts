@@ -6,7 +6,7 @@ import { search } from '../engine/search.ts';
 import { mutants } from './limits-mutants.ts';
 import { asBuilt, play, schedules, sites } from './limits-play.ts';
 
-/** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
+/** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
 /** Fewer schedules than in other suites, because three workers poll in each schedule. */
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 100);

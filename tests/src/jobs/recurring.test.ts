@@ -6,7 +6,7 @@ import { search } from '../engine/search.ts';
 import { mutants } from './recurring-mutants.ts';
 import { asBuilt, play, schedules, sites } from './recurring-play.ts';
 
-/** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
+/** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);

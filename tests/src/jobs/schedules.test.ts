@@ -5,7 +5,7 @@ import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 
 /**
- * From this many schedules on, every request must have crashes. `npm run test:deep` runs 10,000, or `TEST_PROGRAMS`.
+ * From this many schedules on, every request must have crashes. `npm test -- --lane deep` runs 10,000, or `TEST_PROGRAMS`.
  */
 const DEEP = 3_000;
 const ASKED = Number(process.env['TEST_SCHEDULES'] ?? 300);

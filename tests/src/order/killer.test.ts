@@ -25,7 +25,7 @@ import { CONSUMER, type KilledTask, KILLER, type StartedLine } from './killed-ta
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** One stream of each kind by default, because each crash needs a process start. `npm run test:kills` uses 8. */
+/** One stream of each kind by default, because each crash needs a process start. `npm test -- --lane kills` uses 8. */
 const STREAMS = process.env['TEST_KILLS'] === undefined ? 1 : 8;
 const MESSAGES = 20;
 const NUMBER = 7;

@@ -3,7 +3,7 @@ import { type Permits, createPermits } from '#shared/order/permits.ts';
 import { catchMutants } from '../engine/catch-mutants.ts';
 import { asBuilt, type Invariant, play, schedules, type Way } from './killers.ts';
 
-/** `npm run test:deep` runs ten times as many schedules. */
+/** `npm test -- --lane deep` runs ten times as many schedules. */
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300) / 6;
 
 type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;

@@ -9,7 +9,7 @@ import { killWorkers, type KillReport } from './pubsub-workers.ts';
 
 process.env['METADATA_SERVER_DETECTION'] ??= 'none';
 
-/** The default is small because each kill needs a process start. `npm run test:kills` uses 50. */
+/** The default is small because each kill needs a process start. `npm test -- --lane kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 /** The maximum rounding error of two system clock readings. */
 const ROUNDING_MS = 2;

@@ -49,7 +49,7 @@ const KEYS = 8;
 const SPEED = 4;
 /** The maximum delay between a publisher's orders, so that consumers keep up on two cores. */
 const PUBLISHER_PAUSE_MS = 40;
-/** Each kill waits for this many new orders, for at most `PUBLISH_MS`. */
+/** Each kill waits for this many new orders, for at most `PUBLISH_TIMEOUT_MS`. */
 const ORDERS_PER_KILL = 4;
 const PUBLISH_MS = 60_000;
 const DRAIN_MS = 120_000;

@@ -15,7 +15,7 @@ import { diedEverywhere } from '../engine/died-everywhere.ts';
 import { newTally, type Tally } from '../engine/places.ts';
 import { DEAD_LETTER, everyPlace, isSeldom, PUBLISH } from './places.ts';
 
-/** `npm run test:deep` runs this many schedules and requires crashes at every crash point. */
+/** `npm test -- --lane deep` runs this many schedules and requires crashes at every crash point. */
 const DEEP = 3_000;
 const RUNS = Number(process.env['TEST_SCHEDULES'] ?? 300);
 /** The seed is fixed unless TEST_SEED overrides it. A failure prints its schedule. */
@@ -82,7 +82,7 @@ test('the ordering invariants hold in random schedules with crashes, poison, gap
 });
 
 test('the deep search crashes processes often at every crash point of the ordering protocol', (context) => {
-  if (RUNS < DEEP) return context.skip('needs npm run test:deep');
+  if (RUNS < DEEP) return context.skip('needs npm test -- --lane deep');
   if (found.status === 'rejected') throw found.reason;
   const { crashes } = found.value;
   const counts = places.map((place) => [`at ${place}`, crashes.of(place)] as const);

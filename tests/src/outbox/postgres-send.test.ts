@@ -1,4 +1,4 @@
-/** Writing in a transaction that the caller holds with `pg`. The ORMs are checked by `npm run test:projects -- orms`. */
+/** Writing in a transaction that the caller holds with `pg`. The ORMs are checked by `npm test -- --lane projects orms`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type LogFields, silent } from '#shared/core/log.ts';

@@ -5,7 +5,7 @@ import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 import { proveTold } from './trigger-proof.ts';
 
-/** `npm run test:deep` runs 3,000 schedules, which must crash a process at every request. */
+/** `npm test -- --lane deep` runs 3,000 schedules, which must crash a process at every request. */
 const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 /** The seed is fixed, so that the counts are the same in each run. A failure prints the seed and the schedule. */

@@ -5,7 +5,7 @@
  * - `FILE…`: only these files.
  * - `--lane NAME`: one lane, or `all`. You can repeat the flag.
  * - `--long`: only mutants and kill runs.
- * - `--searches` (`npm run test:deep`): mutants, kill runs and the files that search random schedules.
+ * - `--searches` (`npm test -- --lane deep`): mutants, kill runs and the files that search random schedules.
  * - `--full`: afterwards, 10,000 random programs against the local servers and Google's emulators.
  * - `--slowest`: print the slowest files, even after a failure.
  */
@@ -24,7 +24,7 @@ import { type Ran, runUnits } from './run.ts';
 import { countsOf, type FileRow, rowsOf } from './tally.ts';
 import { testFiles } from './test-files.ts';
 
-/** The timeout for one test. It is longer than `until` waits on a busy machine. Searches in `test:deep` need more. */
+/** The timeout for one test. It is longer than `until` waits on a busy machine. Searches in `--lane deep` need more. */
 const TEST_TIMEOUT_MS = 300_000;
 const SEARCH_TIMEOUT_MS = 3_600_000;
 const ROWS = 25;

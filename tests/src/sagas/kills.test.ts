@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 const DEMO = fileURLToPath(new URL('../../../examples/src/sagas/demo/cli.ts', import.meta.url));
 
-/** The default is small because each kill needs a process start. `npm run test:kills` uses 50. */
+/** The default is small because each kill needs a process start. `npm test -- --lane kills` uses 50. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? 2);
 const SAGAS = Math.max(16, 4 * KILLS);
 /** The limit is generous because a process can take several seconds to start on a busy machine. */

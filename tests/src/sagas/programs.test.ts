@@ -5,7 +5,7 @@ import { deathSites } from './play.ts';
 import { PROGRAMS, proveSagas } from './proof.ts';
 
 /**
- * The schedule count that `npm run test:deep` sets. This test then runs more programs and requires crashes at every
+ * The schedule count that `npm test -- --lane deep` sets. This test then runs more programs and requires crashes at every
  * await.
  */
 const DEEP = 3_000;

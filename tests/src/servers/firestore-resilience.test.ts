@@ -102,7 +102,7 @@ let prefixes = 0;
 
 recordsContract(NAME, () => firestoreRecords(shared.firestore, `desk-${(prefixes += 1)}`, systemClock()));
 
-// Only older clients lose the query limit when they resume, so this test matters in `npm run test:oldest`.
+// Only older clients lose the query limit when they resume, so this test matters in `npm test -- --lane oldest`.
 test('a page keeps its size if the query stream breaks after its last document', async () => {
   const records = firestoreRecords(shared.firestore, 'desk-pages', systemClock());
   await records.commit(

@@ -135,7 +135,7 @@ export function postgresSagas(
     },
     async due(consumer, shard, graceMs, limit, after) {
       if (after === undefined) await cleanup.ifDue();
-      // The range ends at the server's time, in the format of `sortedMs`.
+      // The range ends at the server's time, in the format of `sortableMs`.
       const { from } = dueRange(consumer, shard, 0);
       const text = `select json_build_object('saga', t.saga, 'id', t.saga_id, 'wake', t.wake)::text as answer
         from ${s}.saga t where t.wake >= $1 and t.wake < $1 || lpad((${nowSql} - $2::bigint)::text, 16, '0') || $3

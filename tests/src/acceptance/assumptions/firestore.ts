@@ -73,21 +73,23 @@ export const FIRESTORE: readonly Assumption[] = [
   {
     service,
     title: 'A second create conflicts',
-    run: conformance('create of a document that exists answers ALREADY_EXISTS'),
+    run: conformance('create of an existing document returns ALREADY_EXISTS'),
   },
   {
     service,
     title: 'An update-time precondition holds',
     run: conformance(
-      'update with the update time of the present version is done',
-      'update with the update time of another version answers FAILED_PRECONDITION',
-      'delete with the update time of another version answers FAILED_PRECONDITION',
+      'update with the current lastUpdateTime succeeds',
+      'update with a stale lastUpdateTime returns FAILED_PRECONDITION',
+      'delete with a stale lastUpdateTime returns FAILED_PRECONDITION',
     ),
   },
   {
     service,
     title: 'A failed write does not fail its batch',
-    run: conformance('The client’s BulkWriter writes 500 documents and reports the one that exists'),
+    run: conformance(
+      'The client’s BulkWriter creates 500 documents and fails only for the existing document',
+    ),
   },
   { service, title: 'Every planned query runs', run: queryEveryIndex },
   { service, title: 'A busy stream makes progress', run: measureBusyStream },

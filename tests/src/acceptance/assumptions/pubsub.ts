@@ -54,7 +54,7 @@ export const PUBSUB: readonly Assumption[] = [
   {
     service,
     title: 'A rejected batch stores nothing',
-    run: conformance('batch-', 'When one message of a request is refused, none is stored'),
+    run: conformance('batch-', 'If one message of a request is rejected, no message is stored'),
   },
   {
     service,

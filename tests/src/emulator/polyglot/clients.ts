@@ -1,5 +1,5 @@
 /**
- * `npm run test:polyglot` runs Google's unmodified Python and Go clients against the local stack. A language that is
+ * `npm test -- --lane polyglot` runs Google's unmodified Python and Go clients against the local stack. A language that is
  * not installed is skipped. An installed language fails if it cannot fetch its libraries.
  */
 import { spawn, spawnSync } from 'node:child_process';
