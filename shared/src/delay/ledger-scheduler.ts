@@ -33,7 +33,14 @@ import {
   scheduleStored,
 } from '../schedules/decide.ts';
 import { enqueue } from '../schedules/enqueue.ts';
-import { type Entry, entryId, MAX_ENTRY_BYTES, type ScheduleRef, type Version } from '../schedules/entry.ts';
+import {
+  type Entry,
+  entryId,
+  forwardedVersionId,
+  MAX_ENTRY_BYTES,
+  type ScheduleRef,
+  type Version,
+} from '../schedules/entry.ts';
 import type { Ledger } from '../schedules/ledger.ts';
 import { ATTR, count } from '../telemetry/instruments.ts';
 import { payloadRefOf, withinLimit, type TaskEncoding, offload } from '../tasks/claim-check.ts';
@@ -210,9 +217,6 @@ export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerOption
   };
 }
 
-/** Pub/Sub's message IDs are 64-bit integers. */
-const ID_DIGITS = 20;
-
 /**
  * Uses the first publish time, so that a retried dead letter cannot override newer changes. A function can forward two
  * messages in either order, so their first IDs break a tie. A retry from Desk counts with its new ID.
@@ -221,8 +225,7 @@ function versionOf(message: Message, { source, isReturn }: Context): Version {
   const atMs = firstPublishMsOf(message);
   const forwardedId = forwardedIdOf(message, source);
   if (forwardedId === undefined) return { atMs, id: message.id };
-  const ids = [isReturn ? message.id : forwardedId, message.id];
-  return { atMs, id: ids.map((id) => id.padStart(ID_DIGITS, '0')).join('') };
+  return { atMs, id: forwardedVersionId(isReturn ? message.id : forwardedId, message.id) };
 }
 
 async function releasePayload(

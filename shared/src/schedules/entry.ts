@@ -130,6 +130,20 @@ export function compareVersions(left: Version, right: Version): number {
   return left.id < right.id ? -1 : 1;
 }
 
+/** Pub/Sub's message IDs are 64-bit integers. */
+const ID_DIGITS = 20;
+const padId = (id: string): string => id.padStart(ID_DIGITS, '0');
+
+/** The version ID of a forwarded message. It sorts by the first message ID, and then by the current one. */
+export const forwardedVersionId = (firstId: string, currentId: string): string =>
+  padId(firstId) + padId(currentId);
+
+/** Whether a forwarded message with another first ID wrote this version. The version of a retry has no first ID. */
+export function hasOtherFirstId({ id }: Version, firstId: string): boolean {
+  const [first, current] = [id.slice(0, ID_DIGITS), id.slice(ID_DIGITS)];
+  return id.length === 2 * ID_DIGITS && first !== current && first !== padId(firstId);
+}
+
 /** Returns the version that a change must exceed. */
 export function topVersion({ version, floor }: Pick<Entry, 'version' | 'floor'>): Version {
   return floor !== undefined && compareVersions(floor, version) > 0 ? floor : version;

@@ -72,9 +72,18 @@ function isOldAt(history: History, change: Change, { atMs }: Fact): boolean {
   return expire !== undefined && atMs >= history.firstAgeStartMs(change) + millisecondsOf(expire.after);
 }
 
-const isDroppedAsExpired = (history: History, change: Change): boolean =>
-  history.consumer.expire?.onExpired === 'ack' &&
-  history.facts('acked', change).some((fact) => fact.detail === 'expired' && isOldAt(history, change, fact));
+/** If a stream saves the drop and crashes before the ack, the redelivery is acknowledged as stale. */
+function isDroppedAsExpired(history: History, change: Change): boolean {
+  const { expire, inOrder } = history.consumer;
+  if (expire?.onExpired !== 'ack') return false;
+  const hasCrashed = history
+    .facts('nacked', change)
+    .some((fact) => fact.detail === 'process is dead' && isOldAt(history, change, fact));
+  const reasons = inOrder && hasCrashed ? ['expired', 'stale'] : ['expired'];
+  return history
+    .facts('acked', change)
+    .some((fact) => reasons.includes(fact.detail ?? '') && isOldAt(history, change, fact));
+}
 
 /**
  * Returns the inputs that did not complete and do not satisfy `hasExcuse`. A newer message excuses an older message

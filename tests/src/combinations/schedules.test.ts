@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { searchInThreads } from '../engine/search.ts';
 import { generateCases } from './cases.ts';
+import { player } from './play.ts';
 
 const SEARCH = new URL('./search.ts', import.meta.url).href;
 const SCHEDULES = Number(process.env['TEST_COMBINATIONS'] ?? 2);
@@ -51,3 +52,23 @@ test('every accepted option pair and consumer chain keeps its guarantees in rand
     [],
   );
 });
+
+const RARE_SCHEDULES = [
+  [
+    'Desk retries a failed schedule after Pub/Sub gives up its other delivery',
+    'delay(select.dedupId) > subscriber(later select.scheduleKey)',
+    863_382_689,
+  ],
+  [
+    'Desk reports a tie with a forwarded schedule that is already delivered',
+    'delay(expire) > subscriber(later select.scheduleKey)',
+    420_871_548,
+  ],
+] as const;
+
+for (const [title, name, seed] of RARE_SCHEDULES) {
+  test(title, async () => {
+    const [chosen] = generateCases((each) => each === name).accepted;
+    assert.deepEqual((await player(chosen!)(seed)).violations, []);
+  });
+}

@@ -14,9 +14,9 @@ import { doneHash, mayBeInMergedRange, isSkipped } from '../../order/stream-stat
 import { annotate, annotateIfRoom, outgoing } from '../../publish/annotate.ts';
 import { publishable } from '../../publish/identity.ts';
 import { originMsOf, originOf } from '../../publish/origin.ts';
-import { firstIdAttribute } from '../../publish/position.ts';
+import { firstIdAttribute, forwardedIdOf } from '../../publish/position.ts';
 import { schemaAttributes } from '../../publish/schema.ts';
-import { type Entry, entryId, topVersion } from '../../schedules/entry.ts';
+import { type Entry, entryId, hasOtherFirstId, topVersion } from '../../schedules/entry.ts';
 import { deadLetterId, findDeadLetter } from './dead-letter.ts';
 import { predictDebounce, predictNewestWins, withFreshAge } from './policies.ts';
 import type { DescribedFunction } from '../core/description.ts';
@@ -115,7 +115,14 @@ export function scheduleOf(
 
 /** Where a function records that it has a message, and what it records. */
 type RecordLocator =
-  | Readonly<{ in: 'ledger'; id: string; atMs: number; isCancel: boolean; dedupId: string | undefined }>
+  | Readonly<{
+      in: 'ledger';
+      id: string;
+      atMs: number;
+      isCancel: boolean;
+      dedupId: string | undefined;
+      firstId?: string | undefined;
+    }>
   | Readonly<{ in: 'stream'; sequence: Sequence; hash: string }>
   | Readonly<{ in: 'claims'; dedupId: string; fingerprint: string }>;
 
@@ -127,7 +134,14 @@ function locateRecord(
   // Without its first publish time the ledger would take the message for the newest, so it counts as the oldest here.
   const atMs = originMsOf(message.attributes) ?? 0;
   if (key !== undefined && delays)
-    return { in: 'ledger', id: entryId({ consumer, source, key }), atMs, isCancel, dedupId };
+    return {
+      in: 'ledger',
+      id: entryId({ consumer, source, key }),
+      atMs,
+      isCancel,
+      dedupId,
+      firstId: forwardedIdOf(message, source),
+    };
   if (sequence !== undefined && streams) return { in: 'stream', sequence, hash: contentHash(message) };
   if (dedupId !== undefined && claims) return { in: 'claims', dedupId, fingerprint: hashOf(message.data) };
   return undefined;
@@ -188,13 +202,15 @@ async function readLedgerStatus(
     : { class: 'duplicate' };
 }
 
-/** An entry that has ended no longer says which message scheduled it. */
+/** An entry that has ended no longer says which message scheduled it, unless that message was forwarded. */
 function belongsToAnotherMessage(
-  { state, floor, delayed }: Entry,
-  { isCancel, dedupId }: RecordLocator & { in: 'ledger' },
+  { state, floor, delayed, version }: Entry,
+  { isCancel, dedupId, firstId }: RecordLocator & { in: 'ledger' },
 ): boolean {
   if (state === 'cancelled' || floor !== undefined) return !isCancel;
-  return isCancel || (delayed?.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
+  if (isCancel) return true;
+  if (delayed === undefined) return firstId !== undefined && hasOtherFirstId(version, firstId);
+  return (delayed.message.attributes[ATTRIBUTE.dedupId] ?? dedupId) !== dedupId;
 }
 
 /** The functions' `maxAhead`, which no environment variable can change. */

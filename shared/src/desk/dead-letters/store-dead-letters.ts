@@ -73,11 +73,13 @@ export function keepDeadLetters(desk: Desk): Handler {
     if (known !== undefined) {
       const { attempts, copies } = known.value;
       if (copies.includes(copyId)) return ack('duplicate');
-      // A stream counts an expired message as done. The dry run must know that, even if an earlier failure arrives late.
-      const hasExpired = known.value.state === 'open' && known.value.reason === 'EXPIRED';
+      // The dry run must know how far the message came, even if the dead letter of another delivery arrives later. A
+      // stream counts an expired message as done, and a message that failed in its handler has passed its schedule.
+      const keepsCause =
+        known.value.state === 'open' && (known.value.reason === 'EXPIRED' || cause.hasReturned === false);
       const updated = {
         ...known.value,
-        ...(hasExpired ? { lastSeenMs: nowMs } : arrival),
+        ...(keepsCause ? { lastSeenMs: nowMs } : arrival),
         attempts: attempts + 1,
         copies: [...copies, copyId].slice(-MAX_TRACKED_COPIES),
       };
