@@ -1,7 +1,7 @@
 /** Runs a project's topology on the local stack. Only addresses and Desk are added to the derived topology. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Config, type DerivedFunction, deriveTopology, type Topology } from '../config-file/index.ts';
+import { type Config, type DerivedFunction, deriveTopology, type Topology } from '../config-loader/index.ts';
 import { environmentOf } from '../stack/environment.ts';
 import type { StackOptions } from '../stack/stack-options.ts';
 import { type RunningTopology, startTopology } from '../stack/start-topology.ts';

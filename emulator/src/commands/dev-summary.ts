@@ -1,5 +1,5 @@
 /** The text that `dev` prints when everything is ready. */
-import type { Topology } from '../config-file/index.ts';
+import type { Topology } from '../config-loader/index.ts';
 import type { DevStack } from './dev-stack.ts';
 
 const GUARANTEES = ['once', 'inOrder', 'later'] as const;

@@ -1,7 +1,7 @@
 /** `pubsub-guarantees dev`: runs the project of a config file on the local stack, with the user's command beside it. */
 import { Console } from 'node:console';
 import { relative } from 'node:path';
-import { checkConfig, type Config, configWarnings, loadConfig } from '../config-file/index.ts';
+import { checkConfig, type Config, configWarnings, loadConfig } from '../config-loader/index.ts';
 import { shellWord } from '../input/index.js';
 import { explainBusyPort, runInForeground, type StartedStack } from '../stack/foreground.ts';
 import { readLogLine, terminalLine } from '../stack/log-line.ts';

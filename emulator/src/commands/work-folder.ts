@@ -1,7 +1,7 @@
 /** `.pubsub-guarantees/` beside the config file holds the commands' working files. It is safe to delete. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Config } from '../config-file/index.ts';
+import type { Config } from '../config-loader/index.ts';
 
 /** Returns the absolute path. Git ignores the folder. */
 export function createWorkFolder(config: Pick<Config, 'path'>): string {

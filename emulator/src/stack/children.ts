@@ -1,6 +1,6 @@
 /** The command and environment of each process: the variables of a deployed instance, with local addresses. */
 import { functionsFramework, programPath } from '../assets.ts';
-import type { DerivedFunction, Topology } from '../config-file/index.ts';
+import type { DerivedFunction, Topology } from '../config-loader/index.ts';
 import { type Child, createChild } from './child.ts';
 import { shouldShowLine } from './log-line.ts';
 import { type FunctionUrls, type LocalTopology, urlOfFunction } from './topology.ts';

@@ -3,7 +3,7 @@
  * differ from a project's: one shared dead-letter topic, fast retries without a limit, and a subscription on each output.
  */
 import { assetPath } from '../assets.ts';
-import { type DerivedFunction, deriveTopology, loadConfig, type Naming } from '../config-file/index.ts';
+import { type DerivedFunction, deriveTopology, loadConfig, type Naming } from '../config-loader/index.ts';
 import type { LocalSubscription, LocalTopology } from './topology.ts';
 
 export const DEAD_LETTERS = 'dead-letters';

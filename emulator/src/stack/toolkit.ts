@@ -1,7 +1,7 @@
 /** The stack of `npm start`: the topology of toolkit.yaml, with a choice of stores. */
 import { randomUUID } from 'node:crypto';
 import { programPath } from '../assets.ts';
-import type { FunctionKind } from '../config-file/index.ts';
+import type { FunctionKind } from '../config-loader/index.ts';
 import { type JobsDatabase, runMigrations, startDatabase } from '../postgres/jobs-database.ts';
 import type { FunctionControl } from './programs.ts';
 import { assertRedis } from './redis-check.ts';

@@ -1,5 +1,5 @@
 /** A derived topology, with the parts that only the local stack adds. */
-import type { Subscription, Topology } from '../config-file/index.ts';
+import type { Subscription, Topology } from '../config-loader/index.ts';
 import { LISTENERS } from './services.ts';
 
 export type LocalSubscription = Subscription & Readonly<{ ordered?: boolean }>;

@@ -1,4 +1,4 @@
-# Everything that pubsub-guarantees.yaml declares or implies. `dev` derives the same topology in emulator/src/config-file, and
+# Everything that pubsub-guarantees.yaml declares or implies. `dev` derives the same topology in emulator/src/config-loader, and
 # checks/src/stack/parity.check.ts compares the two.
 
 module "config" {

@@ -1,7 +1,7 @@
 /** The checks that run before anything is created. A deleted project counts against the user's quota for 30 days. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { checkConfig } from '../../../emulator/src/config-file/index.ts';
+import { checkConfig } from '../../../emulator/src/config-loader/index.ts';
 import { checkRegion } from '../../../emulator/src/commands/deploy/regions.ts';
 import type { Deployment } from './deployment.ts';
 import { ApiError, type Google } from './google.ts';

@@ -2,7 +2,7 @@
  * Simulates Pub/Sub in virtual time, with a topology's subscriptions. It reorders, duplicates and dead-letters
  * messages.
  */
-import type { Subscription, Topology } from '../../../emulator/src/config-file/index.ts';
+import type { Subscription, Topology } from '../../../emulator/src/config-loader/index.ts';
 import { checkOutgoing, type Message, type OutgoingMessage } from '#shared/core/message.ts';
 import type { World } from './world.ts';
 

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-file/index.ts';
+import { deriveTopology, loadConfig, type Topology } from '../../../emulator/src/config-loader/index.ts';
 import {
   chainWarnings,
   CLAIMING_KINDS,

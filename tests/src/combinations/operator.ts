@@ -1,5 +1,5 @@
 /** Desk on the stores of a schedule, and an operator who retries every dead letter that the dry run includes. */
-import type { Topology } from '../../../emulator/src/config-file/index.ts';
+import type { Topology } from '../../../emulator/src/config-loader/index.ts';
 import { contextFor } from '#shared/core/context.ts';
 import { silent } from '#shared/core/log.ts';
 import { type Description, parseDescription } from '#shared/desk/core/description.ts';

@@ -1,5 +1,5 @@
 /** Starts the real subscriber, function and republisher from a topology, on the clients of a simulated process. */
-import type { DerivedFunction, Topology } from '../../../emulator/src/config-file/index.ts';
+import type { DerivedFunction, Topology } from '../../../emulator/src/config-loader/index.ts';
 import { readConfig } from '../../../functions/src/config.ts';
 import { pipeline } from '../../../functions/src/pipelines.ts';
 import { runSweeps } from '../../../functions/src/sweeping.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { loadConfig } from '../../config-file/index.ts';
+import { loadConfig } from '../../config-loader/index.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';
 import { runDeploy } from './index.ts';
 import { compareLayouts, type Layout, requireNoLoss } from './losses.ts';

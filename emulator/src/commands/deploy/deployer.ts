@@ -1,5 +1,5 @@
 /** The interface between `deploy` and the two tools that it can use. */
-import type { Config } from '../../config-file/index.ts';
+import type { Config } from '../../config-loader/index.ts';
 import type { Loss } from './losses.ts';
 
 export type DeployTarget = Readonly<{

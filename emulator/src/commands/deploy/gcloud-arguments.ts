@@ -4,7 +4,7 @@ import {
   type DerivedFunction,
   deriveTopology,
   policySettings,
-} from '../../config-file/index.ts';
+} from '../../config-loader/index.ts';
 
 /** The script sets these variables to fixed values. */
 const FIXED_VARIABLES: Readonly<Record<string, string>> = {

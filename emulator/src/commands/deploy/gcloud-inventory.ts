@@ -1,6 +1,6 @@
 /** Finds a deployment of deploy/gcloud.sh in a project, and reconstructs its layout. */
 import { basename } from 'node:path';
-import type { Topology } from '../../config-file/index.ts';
+import type { Topology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 import type { GcloudProject } from './gcloud-project.ts';
 import type { Layout } from './losses.ts';

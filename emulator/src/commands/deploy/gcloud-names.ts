@@ -1,5 +1,5 @@
 /** Derives the names of the resources that deploy/gcloud.sh has created for a config file, now or earlier. */
-import { type Config, deriveTopology } from '../../config-file/index.ts';
+import { type Config, deriveTopology } from '../../config-loader/index.ts';
 import type { Accounts } from './gcloud-inventory.ts';
 
 export const BUILD_ACCOUNT = 'guarantees-build';

@@ -4,7 +4,7 @@
  * recognized by name, and those that identify the deployment are deleted last.
  */
 import { basename } from 'node:path';
-import { deriveTopology } from '../../config-file/index.ts';
+import { deriveTopology } from '../../config-loader/index.ts';
 import type { Removal, DeployTarget } from './deployer.ts';
 import { RETAINED_DESCRIPTIONS } from './destroy.ts';
 import { gcloudArguments } from './gcloud-arguments.ts';

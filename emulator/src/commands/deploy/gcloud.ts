@@ -1,7 +1,7 @@
 /** Deploys with deploy/gcloud.sh. There is no state, so the config is compared with the deployed resources. */
 import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { deriveTopology } from '../../config-file/index.ts';
+import { deriveTopology } from '../../config-loader/index.ts';
 import { warnAboutAccounts } from './account-quota.ts';
 import { hasGcloudCredentials } from './credentials.ts';
 import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';

@@ -7,7 +7,7 @@ import {
   configWarnings,
   deriveTopology,
   loadConfig,
-} from '../../config-file/index.ts';
+} from '../../config-loader/index.ts';
 import { readText, shellWord } from '../../input/index.js';
 import { sagaFiles, writeDeployment } from '../package/index.ts';
 import { createWorkFolder } from '../work-folder.ts';

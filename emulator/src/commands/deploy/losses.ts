@@ -1,5 +1,5 @@
 /** Decides whether a change to a deployment could lose messages, and explains what to do instead. */
-import type { Config } from '../../config-file/index.ts';
+import type { Config } from '../../config-loader/index.ts';
 
 type FunctionLayout = Readonly<{
   kind: string;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { loadConfig } from '../../config-file/index.ts';
+import { loadConfig } from '../../config-loader/index.ts';
 import { checkRegion, type ListLocations } from './regions.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'regions-'));

@@ -1,5 +1,5 @@
 /** Rejects a region that lacks a service which the config file needs. Functions and Firestore exist in more regions. */
-import { deriveTopology } from '../../config-file/index.ts';
+import { deriveTopology } from '../../config-loader/index.ts';
 import type { DeployTarget } from './deployer.ts';
 
 export type RegionalApi = 'appengine' | 'cloudscheduler' | 'cloudtasks';

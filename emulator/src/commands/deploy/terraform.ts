@@ -4,7 +4,7 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
-import { deriveTopology } from '../../config-file/index.ts';
+import { deriveTopology } from '../../config-loader/index.ts';
 import { checkAppEngine, deleteOldVersions } from './app-engine.ts';
 import { findTerraformCredentials, TERRAFORM_LOGIN_HINT } from './credentials.ts';
 import type { DeployResult, Deployer, Proposal, DeployTarget } from './deployer.ts';

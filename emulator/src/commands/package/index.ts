@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { assetPath, type DeployableName, loadDeployables } from '../../assets.ts';
-import { type Config, CONFIG_FILE, loadConfig } from '../../config-file/index.ts';
+import { type Config, CONFIG_FILE, loadConfig } from '../../config-loader/index.ts';
 import { buildArtifacts, describeZip, type PackagedDeployable } from './artifacts.ts';
 import { type Files, inFolder, readFolder } from './files.ts';
 import { updateFolder } from './output-folder.ts';

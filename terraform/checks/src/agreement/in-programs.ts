@@ -9,14 +9,14 @@ import { promisify } from 'node:util';
 import { ConfigError, type Log, silent } from 'pubsub-guarantees';
 import { guarantees } from 'pubsub-guarantees/app';
 import type { ConfigFile } from 'pubsub-guarantees/internal/config';
-import { withDefaults } from '../../../../emulator/src/config-file/config.ts';
+import { withDefaults } from '../../../../emulator/src/config-loader/config.ts';
 import {
   checkConfig,
   type Config,
   configWarnings,
   deriveTopology,
   loadConfig,
-} from '../../../../emulator/src/config-file/index.ts';
+} from '../../../../emulator/src/config-loader/index.ts';
 import { gcloudArguments } from '../../../../emulator/src/commands/deploy/gcloud-arguments.ts';
 import { serve } from '../../../../functions/src/serve.ts';
 import { SCRIPT } from '../gcloud-project/project.ts';

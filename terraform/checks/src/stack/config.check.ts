@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { checkConfig, deriveTopology, loadConfig } from '../../../../emulator/src/config-file/index.ts';
+import { checkConfig, deriveTopology, loadConfig } from '../../../../emulator/src/config-loader/index.ts';
 import { Progress } from '../../../../emulator/src/commands/deploy/terraform-progress.ts';
 import { needsProvider } from '../google/server.ts';
 import { outputOf } from '../plans.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { loadConfig } from '../../../../emulator/src/config-file/index.ts';
+import { loadConfig } from '../../../../emulator/src/config-loader/index.ts';
 import { gcloudArguments } from '../../../../emulator/src/commands/deploy/gcloud-arguments.ts';
 import { factsOfDryRun } from '../facts/dry-run-facts.ts';
 import { factsOfPlan } from '../facts/plan-facts.ts';

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parse } from 'yaml';
-import type * as ConfigModule from '../../../../emulator/src/config-file/index.ts';
+import type * as ConfigModule from '../../../../emulator/src/config-loader/index.ts';
 import { EMULATOR, packageFolder } from '../api/checkout.ts';
 
 export type Schema = Readonly<{
@@ -43,7 +43,7 @@ export function schemaErrors(root: string, file: string): unknown[] {
 export async function meaningOf(root: string, file: string): Promise<unknown> {
   const source = join(packageFolder(root, EMULATOR), 'src');
   // The folder is named `config` in the checkout of cd87276a.
-  const folder = existsSync(join(source, 'config-file')) ? 'config-file' : 'config';
+  const folder = existsSync(join(source, 'config-loader')) ? 'config-loader' : 'config';
   const entry = pathToFileURL(join(source, folder, 'index.ts'));
   const { checkConfig, deriveTopology, loadConfig } = (await import(entry.href)) as typeof ConfigModule;
   const config = loadConfig(file);
