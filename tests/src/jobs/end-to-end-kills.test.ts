@@ -41,7 +41,7 @@ const [binaries] = postgresBinaries();
 for (const way of Object.keys(WAYS) as Way[]) {
   const parts: readonly Part[] = WAYS[way];
   const kills = Number(KILLS ?? parts.length);
-  const title = `${kills} kills and one of Postgres from a push to its effect, by way of the ${way}: one effect a message`;
+  const title = `each pushed message has one effect on the ${way} path, despite ${kills} process kills and one Postgres kill`;
   if (binaries === undefined) {
     test(title, { skip: 'no postgres on this machine' }, () => {});
     continue;

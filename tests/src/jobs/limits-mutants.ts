@@ -19,38 +19,38 @@ const asking =
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'what runs is not counted',
+    name: 'running jobs are not counted',
     breaks: 'no more of a role run',
     way: judging(() => ({ running: () => 0 })),
   },
   {
-    name: 'what runs of a key is not counted',
+    name: 'running jobs are not counted per key',
     breaks: 'no more of a key run',
     way: judging(({ running }) => ({
       running: (role, key) => (key === undefined ? running(role) : 0),
     })),
   },
   {
-    name: 'what has started is not counted',
+    name: 'job starts are not counted',
     breaks: 'no more of a role start',
     way: judging(() => ({ started: () => 0 })),
   },
   {
-    name: 'what has started of a key is not counted',
+    name: 'job starts are not counted per key',
     breaks: 'no more of a key start',
     way: judging(({ started }) => ({
       started: (periodMs, role, key) => (key === undefined ? started(periodMs, role) : 0),
     })),
   },
   {
-    name: 'what has started is counted for half of the period',
+    name: 'job starts are counted for only half of the period',
     breaks: 'no more of a role start',
     way: judging(({ started }) => ({
       started: (periodMs, role, key) => started(periodMs / 2, role, key),
     })),
   },
   {
-    name: 'what a claim takes itself does not count for a key',
+    name: 'jobs in the same claim do not count towards the per-key limit',
     breaks: 'no more of a key run',
     way: {
       chooseWithin: (records, query, usage) =>
@@ -58,12 +58,12 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'limits of a key are forgotten',
+    name: 'the runningPerKey limit is ignored',
     breaks: 'no more of a key run',
     way: { chooseWithin: asking((limits) => ({ ...limits, runningPerKey: undefined })) },
   },
   {
-    name: 'what has started is counted for ever',
+    name: 'job starts are counted forever',
     breaks: 'no job is held back for ever',
     way: judging(({ started }) => ({ started: (_periodMs, role, key) => started(Infinity, role, key) })),
   },

@@ -384,9 +384,15 @@ function suites(): void {
   });
 
   for (const [does, slow, stepMs, limits, expected] of [
-    ['takes no job after its time', 'primary', 60_000, undefined, 0],
-    ['commits nothing after its time', 'replace', 60_000, { running: 9 }, 0],
-    ['commits a part where its time is too short for all', 'replace', 20_000, { running: 9 }, 2],
+    ['takes no job after its time limit', 'primary', 60_000, undefined, 0],
+    ['commits nothing after its time limit', 'replace', 60_000, { running: 9 }, 0],
+    [
+      'commits only some jobs if its time limit is too short for all of them',
+      'replace',
+      20_000,
+      { running: 9 },
+      2,
+    ],
   ] as const) {
     test(`T31: a claim ${does}`, async () => {
       const role = roleOf();

@@ -9,32 +9,32 @@ const anyHolder = ({ id, token }: JobRecord) => ({ id: String(id), token: String
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'rule 1: leases are judged by the clock of the process',
+    name: 'rule 1: lease expiry uses the process clock',
     breaks: 'no two runs are live',
     way: { storeClock: (_right, wrong) => wrong },
   },
   {
-    name: 'rule 1: a process writes the time of the next run, a minute early',
+    name: 'rule 1: a retry becomes due one minute early',
     breaks: 'a retry waits for its time',
     way: { store: { promote: (record, nowMs) => promote(record, nowMs + 60_000) } },
   },
   {
-    name: 'rule 2: a token is the same for every run of a job',
+    name: 'rule 2: every run of a job gets the same token',
     breaks: 'tokens grow',
     way: { store: { claim: (record, request, nowMs) => ({ ...claim(record, request, nowMs), token: 7 }) } },
   },
   {
-    name: 'rule 3: a lease is counted from the arrival of its answer',
+    name: 'rule 3: a lease is measured from the response instead of the request',
     breaks: 'no two runs are live',
     way: { worker: { leaseFrom: (_sent, arrived) => arrived } },
   },
   {
-    name: 'rule 3: a handler starts with whatever is left',
+    name: 'rule 3: a handler starts however little of its lease remains',
     breaks: 'a run starts under its lease',
     way: { worker: { mayStart: () => true } },
   },
   {
-    name: 'rule 4: the end of a run is taken from any run',
+    name: 'rule 4: any run can settle or renew a running job',
     breaks: 'no two runs are live',
     way: {
       store: {
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'rule 5: a rescue puts every job back',
+    name: 'rule 5: a rescue requeues a job that has no attempts left',
     breaks: 'runs are bounded',
     way: {
       store: {
@@ -83,12 +83,12 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'rule 5: leases are judged as soon as the store has started',
+    name: 'rule 5: leases get no grace period after the store starts',
     breaks: 'a crash has a cause',
     way: { judgesAtOnce: true },
   },
   {
-    name: 'rule 6: suspects run together',
+    name: 'rule 6: crash suspects run concurrently',
     breaks: 'a poison hits an innocent once',
     way: {
       store: {
@@ -101,28 +101,28 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'rule 6: a process asks for a suspect beside the one that it has',
+    name: 'rule 6: a process claims a second crash suspect while it runs the first',
     breaks: 'a poison hits an innocent once',
     way: { worker: { asksForSuspect: () => true } },
   },
   {
-    name: 'rule 7: a claim of unknown outcome is not asked about',
+    name: 'rule 7: a worker does not recover a claim with an unknown outcome',
     breaks: 'a crash has a cause',
     way: { worker: { adopts: false } },
   },
   { name: 'rule 8: no lease is renewed', breaks: 'no two runs are live', way: { renews: false } },
   {
-    name: 'rule 9: a rescue forgets that a job was to be cancelled',
+    name: 'rule 9: a rescue drops a cancellation request',
     breaks: 'a cancelled job does not start',
     way: { store: { rescue: (record, nowMs) => rescue({ ...record, cancelAsked: false }, nowMs) } },
   },
   {
-    name: 'rule 10: the store forgets its last claims',
+    name: 'rule 10: the store loses its latest claims',
     breaks: 'no two runs are live',
     way: { forgets: true },
   },
   {
-    name: 'rule 4: the end of a run is taken from any run, in every state',
+    name: 'rule 4: any run can settle a job in any state',
     breaks: 'no two runs are live',
     way: {
       store: {

@@ -8,22 +8,22 @@ let calls = 0;
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'the key of each job is another',
+    name: 'jobs for the same due time get different keys',
     breaks: 'a due time is one job',
     way: { rules: { keyOf: (id, ms) => `${keyOf(id, ms)} ${(calls += 1)}` } },
   },
   {
-    name: 'the key is the recurrence alone',
+    name: 'the job key omits the due time',
     breaks: 'no due time is lost',
     way: { rules: { keyOf: (id) => keyOf(id, 0) } },
   },
   {
-    name: 'the store does not look whether another process has decided',
+    name: 'the store does not check whether another process has handled a due time',
     breaks: 'due times are made in order',
     way: { mayDecide: () => true },
   },
   {
-    name: 'a due time is decided in a commit before that of its jobs',
+    name: 'a due time is committed before its jobs',
     breaks: 'no due time is lost',
     way: {
       store: (store) => ({
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'the clock of the process decides what is due',
+    name: 'due times are compared with the process clock',
     breaks: 'none is made before its time',
     way: {
       store: (store, { clock }) => ({
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'each start of a process begins anew',
+    name: 'a process start resets each recurrence to the current time',
     breaks: 'no due time is lost',
     way: {
       store(store, { table }) {
@@ -65,14 +65,14 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'missed due times are not made, whatever the policy',
+    name: 'missed due times are skipped regardless of the policy',
     breaks: 'no due time is lost',
     way: {
       rules: { dueOf: (one, madeMs, nowMs) => selectDueTimes({ ...one, missed: 'skip' }, madeMs, nowMs) },
     },
   },
   {
-    name: 'all is decided up to the time of the look and a minute more',
+    name: 'a poll marks the next three minutes as handled',
     breaks: 'no due time is lost',
     way: {
       rules: {

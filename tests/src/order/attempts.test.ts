@@ -14,7 +14,7 @@ const failed = (): Outcome => retry(new Error('its handler failed'));
 /** Failures that the message did not cause. */
 const OTHERS: Readonly<Record<string, () => Outcome>> = {
   'a claim in progress elsewhere': () => retry(inProgressElsewhere('another delivery has it')),
-  'a store that is down': () => retry(storeUnavailable('no answer')),
+  'a store outage': () => retry(storeUnavailable('no answer')),
 };
 
 /** Creates a handler that returns the outcomes in order, and then acks. */

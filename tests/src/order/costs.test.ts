@@ -58,7 +58,7 @@ async function streamed(seed: number, lateBy: Lateness) {
 
 const arrivals: Readonly<Record<string, readonly [most: number, lateBy: Lateness]>> = {
   'in turn': [0.15, () => 0],
-  'in turn but for one': [0.4, (number) => (number === 100 ? 40 : 0)],
+  'in order except for one late message': [0.4, (number) => (number === 100 ? 40 : 0)],
   'shuffled over 10': [0.4, (_, random) => random.upTo(10)],
   'shuffled over 50': [1.5, (_, random) => random.upTo(50)],
 };

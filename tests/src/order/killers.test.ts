@@ -17,12 +17,12 @@ const changed =
 
 const mutants: readonly Mutant[] = [
   {
-    name: 'last attempts follow each other, and run beside everything else',
+    name: 'last attempts run one at a time, but concurrently with other messages',
     breaks: 'innocent',
     way: changed(() => ({ mayStart: () => true, ended: () => undefined })),
   },
   {
-    name: 'a last attempt begins before what runs has ended',
+    name: 'a last attempt starts before the running messages have finished',
     breaks: 'alone',
     way: changed(({ mayStart, ended }) => ({
       mayStart(worker, hasAlone) {
@@ -33,12 +33,12 @@ const mutants: readonly Mutant[] = [
     })),
   },
   {
-    name: 'others begin beside a last attempt',
+    name: 'other messages start during a last attempt',
     breaks: 'alone',
     way: changed(({ mayStart }) => ({ mayStart: (worker) => mayStart(worker, () => true) })),
   },
   {
-    name: 'what has run alone keeps its permit',
+    name: 'an exclusive run never releases its permit',
     breaks: 'end',
     way: changed(({ runWithPermit: asking }) => ({
       runWithPermit: (context, run) =>

@@ -63,34 +63,43 @@ const CONFLICTING: Partial<Schedule> = { ...RACING, faultRate: 0, failing: 0, co
 const BURST: Partial<Schedule> = { ...CONFLICTING, spreadMs: 300, numbers: 4 };
 
 const searched: Readonly<Record<string, readonly [Mutation, Partial<Schedule>]>> = {
-  'pointer and removals in two commits': [mutations.twoCommits, { faultRate: 0.2 }],
-  'a hold without the count': [mutations.uncountedHold, {}],
-  'a lease without the time of a visit': [mutations.leaseWithoutVisit, {}],
-  'a release that shows nothing of what is held': [mutations.blindRelease, { dropped: 0.2 }],
-  'a look that hides held messages': [mutations.blindLook, {}],
-  'a document read as if nothing were held': [mutations.unseen, {}],
-  'no identity of what is done or started': [mutations.noIdentity, { conflicts: 0.3 }],
-  'a commit whatever was committed meanwhile': [mutations.unconditional, {}],
-  'ack without a confirming commit': [mutations.ackWithoutCommit, { faultRate: 0.2 }],
-  'numbers of a batch whose process died, started as any others': [
+  'the stream advances and removes completed messages in separate commits': [
+    mutations.twoCommits,
+    { faultRate: 0.2 },
+  ],
+  'held messages are not counted': [mutations.uncountedHold, {}],
+  'a lease schedules no visit for recovery after a crash': [mutations.leaseWithoutVisit, {}],
+  'a stream is released as if it had no held messages': [mutations.blindRelease, { dropped: 0.2 }],
+  'queries return no held messages': [mutations.blindLook, {}],
+  'the held count is always read as 0': [mutations.unseen, {}],
+  'the hashes of completed and started messages are dropped': [mutations.noIdentity, { conflicts: 0.3 }],
+  'a commit ignores concurrent commits': [mutations.unconditional, {}],
+  'a message is acked although no commit records it': [mutations.ackWithoutCommit, { faultRate: 0.2 }],
+  'the messages of a crashed batch are not treated as suspects': [
     mutations.suspectsAreForgotten,
     { fatal: 0.3, operated: false, inTurn: true },
   ],
-  'attempts counted for claims in progress elsewhere': [
+  'a claim in progress elsewhere counts as a failed attempt': [
     mutations.countsElsewhere,
     { faultRate: 0, operated: false, failing: 0.5 },
   ],
-  'a fast hold that is not marked': [mutations.unmarkedHold, { ...CONFLICTING, spreadMs: 1_000, numbers: 8 }],
-  'a fast hold that asks for no visit': [mutations.holdWithoutVisit, RACING],
-  'a rejected fast hold taken as applied': [mutations.rejectedHoldIgnored, BURST],
-  'a fast hold acknowledged without a new read': [mutations.holdWithoutRead, BURST],
-  'a leftover that stays counted': [mutations.leftoverStaysCounted, { ...CONFLICTING, spreadMs: 500 }],
-  'a batch that continues past a rejected message': [batchMutations.continuesPastRejection, REJECTING],
-  'a rejected batch blamed on its first message': [batchMutations.blamesFirst, REJECTING],
-  'a batch that continues after an unknown outcome': [batchMutations.continuesPastUnknown, FORWARDING],
-  'a failed batch counted as published': [batchMutations.ignoresFailure, FORWARDING],
-  'a batch sent as concurrent requests': [batchMutations.sendsConcurrently, FORWARDING],
-  'a batch request without its last message': [batchMutations.dropsLast, FORWARDING],
+  'a fast hold does not mark its messages': [
+    mutations.unmarkedHold,
+    { ...CONFLICTING, spreadMs: 1_000, numbers: 8 },
+  ],
+  'a fast hold schedules no visit': [mutations.holdWithoutVisit, RACING],
+  'a rejected fast hold is reported as applied': [mutations.rejectedHoldIgnored, BURST],
+  'a fast hold is acked without rereading the stream': [mutations.holdWithoutRead, BURST],
+  'removing a stale held copy does not lower the held count': [
+    mutations.leftoverStaysCounted,
+    { ...CONFLICTING, spreadMs: 500 },
+  ],
+  'a batch continues after a rejected message': [batchMutations.continuesPastRejection, REJECTING],
+  'the rejection of a batch is attributed to its first message': [batchMutations.blamesFirst, REJECTING],
+  'a batch continues after an unknown outcome': [batchMutations.continuesPastUnknown, FORWARDING],
+  'a failed batch counts as published': [batchMutations.ignoresFailure, FORWARDING],
+  'a batch is sent as concurrent requests': [batchMutations.sendsConcurrently, FORWARDING],
+  'a batch request omits its last message': [batchMutations.dropsLast, FORWARDING],
 };
 
 for (const [name, [mutation, plan]] of Object.entries(searched)) {

@@ -136,31 +136,31 @@ const DEAD = { owner: 'another', untilMs: NOW - 1, to: 3 };
 const GAP = { waitingSince: NOW - 5_000, gapAt: 0 };
 
 const situations: Readonly<Record<string, readonly [Given, object]>> = {
-  'the next number of an idle stream starts': [
+  'starts the next message of an idle stream': [
     { waiting: [1] },
     { starts: [1], lease: 'next', readyAt: 60_000 },
   ],
-  'what follows without a gap starts with it; what does not waits': [
+  'starts consecutive messages as one batch that ends at the first gap': [
     { waiting: [2, 1, 4] },
     { starts: [1, 2], lease: 'next', readyAt: 60_000 },
   ],
-  'what is ahead of an idle stream is held, and opens a gap': [
+  'holds early messages of an idle stream and records a gap': [
     { waiting: [3, 5] },
     { holds: [3, 5], answers: ['3 ack held', '5 ack held'], readyAt: null, gapAt: 0 },
   ],
-  'behind a gap that is shown a hold needs no look': [
+  'holds a message after a recorded gap without reading the held messages': [
     { state: { ...GAP }, unknown: 7, waiting: [9] },
     { holds: [9], answers: ['9 ack held'] },
   ],
-  'the missing number starts with what is held behind it': [
+  'starts the missing message together with the held messages after it': [
     { held: [2, 3], state: GAP, waiting: [1] },
     { starts: [1, 2, 3], lease: 'next', readyAt: 60_000 },
   ],
-  'a held message of which nothing is known is looked for': [
+  'queries the store for held messages that were not read yet': [
     { unknown: 2, waiting: [1] },
     { look: { from: 1, limit: 2 } },
   ],
-  'a finished batch is settled, and the next one starts, in one write': [
+  'settles a finished batch and starts the next batch in one write': [
     { state: { lease: MINE, last: 0 }, ran: [1, 2], waiting: [3] },
     {
       starts: [3],
@@ -170,75 +170,75 @@ const situations: Readonly<Record<string, readonly [Given, object]>> = {
       readyAt: 60_000,
     },
   ],
-  'a finished batch with nothing behind it releases the stream': [
+  'releases the stream after a batch if no message follows': [
     { state: { lease: MINE }, ran: [1] },
     { answers: ['1 ack handled'], last: 1, lease: null, readyAt: null },
   ],
-  'a copy that was held meanwhile is removed': [
+  'removes the held copy of a message that has completed': [
     { state: { lease: MINE }, held: [1], ran: [1] },
     { answers: ['1 ack handled'], removes: [1], last: 1, lease: null, readyAt: null },
   ],
-  'what is held behind a settled batch runs in the time of the delivery that is ready to be answered': [
+  'delays the ack of a completed delivery to run the next held message': [
     { state: { lease: MINE }, held: [2], ran: [1] },
     { starts: [2], keeps: 1, last: 1, lease: 'next', readyAt: 60_000 },
   ],
-  'a batch that lost its lease is refused': [
+  'retries a batch with LEASE_LOST if another process has taken its lease': [
     { state: { lease: FOREIGN }, ran: [1] },
     { answers: ['1 retry LEASE_LOST'] },
   ],
-  'under the lease of another process a delivery is held, and nothing else changes': [
+  'only holds deliveries while another process has the lease': [
     { state: { lease: FOREIGN, readyAt: NOW + 9_000 }, waiting: [1, 2] },
     { holds: [1, 2], answers: ['1 ack held', '2 ack held'] },
   ],
-  'a delivery at an expired lease is held, and a visit is asked for': [
+  'holds a delivery and requests a visit if the lease has expired': [
     { state: { lease: DEAD, readyAt: NOW - 1 }, waiting: [1] },
     { holds: [1], answers: ['1 ack held'], wakeAt: 0 },
   ],
-  'a visit at an expired lease takes over, counts the attempt, and starts one number': [
+  'a visit takes over an expired lease, counts the attempt and starts only one message': [
     { state: { lease: DEAD, readyAt: NOW - 1 }, held: [1, 2], isVisit: true },
     { starts: [1], lease: 'next', attempts: 1, readyAt: 60_000 },
   ],
-  'a visit that takes over and finds nothing releases the stream': [
+  'a visit that takes over an expired lease releases the stream if no message is held': [
     { state: { lease: DEAD, readyAt: NOW - 1 }, isVisit: true },
     { lease: null, attempts: 1, readyAt: null, endsVisit: true },
   ],
-  'a delivery does not start a number that has failed, held as it is': [
+  'a delivery does not start a held message that has failed': [
     { state: { attempts: 1, readyAt: NOW - 1 }, held: [1], waiting: [2] },
     { holds: [2], answers: ['2 ack held'], wakeAt: 0 },
   ],
-  'a visit starts it, alone': [
+  'a visit retries a failed message in a batch of one': [
     { state: { attempts: 1, readyAt: NOW - 1 }, held: [1, 2], isVisit: true },
     { starts: [1], lease: 'next', readyAt: 60_000 },
   ],
-  'a visit before the next try leaves the stream alone': [
+  'a visit does not change the stream before the retry is due': [
     { state: { attempts: 1, readyAt: NOW + 5_000, nextTryAt: NOW + 5_000 }, held: [1], isVisit: true },
     { endsVisit: true },
   ],
-  'a suspect that is delivered is held, and due': [
+  'holds a redelivered crash suspect and makes the stream due': [
     { state: { attempts: 1, suspectsTo: 3 }, waiting: [1] },
     { holds: [1], answers: ['1 ack held'], readyAt: 0, wakeAt: 0 },
   ],
-  'a suspect of two deaths waits for its turn': [
+  'a suspect of two crashes waits for the "turn" permit': [
     { state: { attempts: 2, suspectsTo: 3, readyAt: NOW - 1 }, held: [1], isVisit: true },
     { asks: 'turn', endsVisit: true },
   ],
-  'and what comes for its stream is held as ever': [
+  'holds new deliveries while a crash suspect waits for its permit': [
     { state: { attempts: 2, suspectsTo: 3, readyAt: NOW - 1 }, held: [1], waiting: [3], isVisit: true },
     { asks: 'turn', holds: [3], answers: ['3 ack held'], readyAt: 0, endsVisit: true },
   ],
-  'with its last attempt a suspect waits until it is alone': [
+  'a crash suspect waits for the "alone" permit before its last attempt': [
     { state: { attempts: 9, suspectsTo: 3, readyAt: NOW - 1 }, held: [1], isVisit: true, permit: 'turn' },
     { asks: 'alone', endsVisit: true },
   ],
-  'and starts then': [
+  'a crash suspect starts its last attempt when it has the "alone" permit': [
     { state: { attempts: 9, suspectsTo: 3, readyAt: NOW - 1 }, held: [1, 2], isVisit: true, permit: 'alone' },
     { starts: [1], lease: 'next', readyAt: 60_000 },
   ],
-  'with none left its visit needs no permit: its handler is not called': [
+  'a crash suspect with no attempts left needs no permit': [
     { state: { attempts: 10, suspectsTo: 3, readyAt: NOW - 1 }, held: [1], isVisit: true },
     { starts: [1], lease: 'next', readyAt: 60_000 },
   ],
-  'what has run with a permit is settled, and its visit comes again without one': [
+  'settles a message that ran with the "alone" permit and requests the "open" permit for the next': [
     {
       state: { attempts: 9, suspectsTo: 1, lease: { ...MINE, to: 1 } },
       held: [2],
@@ -248,40 +248,43 @@ const situations: Readonly<Record<string, readonly [Given, object]>> = {
     },
     { asks: 'open', answers: ['1 ack handled'], last: 1, lease: null, readyAt: 0, endsVisit: true },
   ],
-  'a visit waits for what runs alone': [
+  'a visit waits while another stream runs exclusively': [
     { state: { readyAt: NOW - 1 }, held: [1], isVisit: true, closedForMs: 0 },
     { asks: 'open', endsVisit: true },
   ],
-  'a delivery waits for what runs alone': [{ waiting: [1, 2, 4], closedForMs: 900 }, { waits: true }],
-  'and is held after a second, with a wake-up': [
+  'a delivery waits while another stream runs exclusively': [
+    { waiting: [1, 2, 4], closedForMs: 900 },
+    { waits: true },
+  ],
+  'holds a delivery and schedules a wake-up after it has waited one second for an exclusive run': [
     { waiting: [1, 2], closedForMs: 1_000 },
     { waits: true, holds: [1, 2], answers: ['1 ack held', '2 ack held'], readyAt: 0, wakeAt: 0 },
   ],
-  'what starts nothing is held beside what runs alone as ever': [
+  'holds an early message immediately while another stream runs exclusively': [
     { waiting: [2], closedForMs: 0 },
     { holds: [2], answers: ['2 ack held'], readyAt: null, gapAt: 0 },
   ],
-  'a checkpoint holds what has waited, counts what has run, and answers all but the last of its batch': [
+  'a checkpoint holds waiting deliveries, records progress and acks all completed messages but the last': [
     { state: { lease: { ...MINE, to: 9 } }, ran: [1, 2], waiting: [4], isRunning: true },
     { holds: [4], answers: ['1 ack handled', '4 ack held'], last: 2 },
   ],
-  'a checkpoint that finds its lease lost makes the stream due with the next number that it holds': [
+  'a checkpoint that has lost its lease makes the stream due if it holds the next message': [
     { state: { ...GAP }, held: [3], ran: [], waiting: [1], isRunning: true },
     { holds: [1], answers: ['1 ack held'], readyAt: 0, wakeAt: 0 },
   ],
-  'a blocked stream holds what comes': [
+  'a blocked stream holds new deliveries': [
     { state: { blocked: { code: 'BAD', text: '', atMs: NOW } }, held: [1], waiting: [2] },
     { holds: [2], answers: ['2 ack held'], readyAt: null },
   ],
-  'a number that is done is stale, by a document that was read': [
+  'acks a completed message as stale if the stream state was just read': [
     { state: { last: 1, recentHashes: ['hash of 1'] }, waiting: [1] },
     { answers: ['1 ack stale'] },
   ],
-  'and not by one that is remembered': [
+  'rereads a cached stream state before it acks a message as stale': [
     { state: { last: 1, recentHashes: ['hash of 1'] }, waiting: [1], isFresh: false },
     { needs: 'read' },
   ],
-  'a stale delivery is kept as the host of what is due': [
+  'delays the ack of a stale delivery to run a held message that is due': [
     { state: { last: 1, recentHashes: ['hash of 1'], readyAt: NOW - 1 }, held: [2], waiting: [1] },
     { starts: [2], keeps: 1, lease: 'next', readyAt: 60_000 },
   ],

@@ -49,9 +49,9 @@ test(title('Firestore'), async (t) => {
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {
-  test(title('Postgres, killed once'), { skip: 'no postgres on this machine' }, () => {});
+  test(title('Postgres, which is also killed once'), { skip: 'no postgres on this machine' }, () => {});
 } else {
-  test(title('Postgres, killed once'), async (t) => {
+  test(title('Postgres, which is also killed once'), async (t) => {
     const server = await startPostgres(binaries);
     await killPublishers(t, {
       store: { kind: 'postgres', config: server.config },

@@ -9,7 +9,7 @@ const K = { sequenceKey: 'k' };
 const { signal } = new AbortController();
 
 for (const slot of [K, {}]) {
-  const name = slot === K ? 'with a key' : 'without order';
+  const name = slot === K ? 'with a sequence key' : 'without order';
 
   test(`${name}: afterCommit never publishes rows from an uncommitted transaction attempt`, async () => {
     const { clock, store, relayOf, texts } = world();

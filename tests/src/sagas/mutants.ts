@@ -12,7 +12,7 @@ import type { Invariant } from './invariants.ts';
 export type Mutant = Readonly<{ name: string; breaks: Invariant; way: Way }>;
 export const mutants: readonly Mutant[] = [
   {
-    name: 'S1: commands leave before the commit that decides them',
+    name: 'S1: commands are published before their transaction commits',
     breaks: 'no dead letter',
     way: {
       handler: (handler, publisher) => async (message, context) => {
@@ -24,12 +24,12 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S2: no step record',
+    name: 'S2: step records are ignored',
     breaks: 'an effect once',
     way: { records: (records) => ({ ...records, readIn: async () => undefined }) },
   },
   {
-    name: 'S2b: one dedupId for all attempts of a command',
+    name: 'S2b: all attempts of a command share one dedupId',
     breaks: 'every saga ends',
     way: {
       posted: (message) => {
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S3: a step in doubt counts as not done',
+    name: 'S3: a step with an unknown outcome counts as not done',
     breaks: 'all or nothing',
     way: {
       rules: answering(({ commands }) => {
@@ -51,7 +51,11 @@ export const mutants: readonly Mutant[] = [
       }),
     },
   },
-  { name: 'S4: no tombstones', breaks: 'all or nothing', way: { records: notKeeping('cancelled') } },
+  {
+    name: 'S4: a cancelled step leaves no tombstone',
+    breaks: 'all or nothing',
+    way: { records: notKeeping('cancelled') },
+  },
   {
     name: 'S5b: a tick that finds nothing due sets no timer',
     breaks: 'every saga ends',
@@ -65,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S6: a tick times out what is not due',
+    name: 'S6: a tick times out a step before its timeout',
     breaks: 'no wait is cut short',
     way: {
       rules: finding((found, event) =>
@@ -74,7 +78,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S6: due counts from the read',
+    name: 'S6: a step timeout starts at the read instead of the commit',
     breaks: 'no wait is cut short',
     way: {
       store: (store) => ({
@@ -97,9 +101,9 @@ export const mutants: readonly Mutant[] = [
       }),
     },
   },
-  { name: 'S7: no sweep', breaks: 'every saga ends', way: { hasNoSweep: true } },
+  { name: 'S7: the sweep never runs', breaks: 'every saga ends', way: { hasNoSweep: true } },
   {
-    name: 'S8: a reply counts for whichever step is open',
+    name: 'S8: a reply is applied to any waiting step',
     breaks: 'all or nothing',
     way: {
       rules: hearing((event, { steps }) => {
@@ -110,7 +114,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S8: a late reply goes on while the saga compensates',
+    name: 'S8: a late reply resumes a saga that is compensating',
     breaks: 'every saga ends',
     way: {
       rules: finding((found, event) => {
@@ -128,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S9: a pivot in doubt is taken for not done',
+    name: 'S9: a pivot with an unknown outcome counts as not done',
     breaks: 'all or nothing',
     way: {
       rules: answering(({ commands }) => {
@@ -139,7 +143,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S9: a pivot in doubt is undone like any other step',
+    name: 'S9: a pivot with an unknown outcome is undone like any other step',
     breaks: 'the decision is final',
     way: {
       rules: planning((found) =>
@@ -148,7 +152,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S10: the deadline and a cancel count after the decision',
+    name: 'S10: a deadline or cancellation aborts a saga after its point of no return',
     breaks: 'the decision is final',
     way: {
       rules: planning((found, event, _definition, nowMs) => {
@@ -182,7 +186,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S12: an undo is sent twice at most',
+    name: 'S12: an undo is sent at most twice',
     breaks: 'every saga ends',
     way: {
       posted: (message) => {
@@ -193,12 +197,12 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S13: a refusal is not recorded',
+    name: 'S13: a rejected step is not recorded',
     breaks: 'all or nothing',
     way: { records: notKeeping('refused') },
   },
   {
-    name: 'S14: that a call is being made is not recorded before it',
+    name: 'S14: an external call is not recorded before it starts',
     breaks: 'all or nothing',
     way: {
       records: (records) => ({
@@ -215,7 +219,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S15: an instance is continued under the plan that a process happens to know',
+    name: 'S15: an instance continues with the plan of the process instead of its stored plan',
     breaks: 'its own plan',
     way: {
       secondKnows: (one) => [one, { ...one, version: 2 }],
@@ -223,7 +227,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S15: what is of an unknown version is acknowledged',
+    name: 'S15: a message for an unknown saga version is acknowledged',
     breaks: 'a start that is acknowledged has started',
     way: {
       answers: (outcome) =>
@@ -231,7 +235,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S16: cancel says that it will be compensated while the pivot is in doubt',
+    name: 'S16: cancel reports compensation while the outcome of the pivot is unknown',
     breaks: 'answers are true',
     way: {
       rules: (rules) => (definition, found, event, nowMs) => {
@@ -246,7 +250,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'S17: a second start begins again',
+    name: 'S17: a duplicate start restarts the saga',
     breaks: 'every saga ends',
     way: {
       rules: (rules) => (definition, found, event, nowMs) =>
@@ -260,7 +264,7 @@ export const mutants: readonly Mutant[] = [
  * result.
  */
 export const forgetful: Mutant = {
-  name: 'S18: a missing record is called undone although the step is known to be done',
+  name: 'S18: a completed step is reported as undone if its record is missing',
   breaks: 'all or nothing',
   way: {
     forgets: true,

@@ -121,28 +121,28 @@ const writers: readonly Readonly<{
   mayBoth: boolean;
 }>[] = [
   {
-    name: 'a program cancels',
+    name: 'an API call cancels a schedule',
     write: (by) => by.program(true),
     success: 'cancelled',
     late: 'tooLate',
     mayBoth: false,
   },
   {
-    name: 'a program replaces',
+    name: 'an API call replaces a schedule',
     write: (by) => by.program(false),
     success: 'scheduled',
     late: 'tooLate',
     mayBoth: true,
   },
   {
-    name: 'a message cancels',
+    name: 'a message cancels a schedule',
     write: (by) => by.message({ cancel: 'true' }),
     success: 'cancelled',
     late: 'stale',
     mayBoth: false,
   },
   {
-    name: 'a message replaces',
+    name: 'a message replaces a schedule',
     write: (by) => by.message({}),
     success: 'scheduled',
     late: '-',
