@@ -123,51 +123,75 @@ test('rejects PUBSUB_EMULATOR_HOST on a deployed App Engine or Cloud Run instanc
 
 const refused: readonly (readonly [string, Record<string, string | undefined>, RegExp])[] = [
   [
-    'no project',
+    'an empty GOOGLE_CLOUD_PROJECT',
     { ...onAppEngine, GOOGLE_CLOUD_PROJECT: '' },
     /^GOOGLE_CLOUD_PROJECT is not set\. Expected: /,
   ],
   [
-    'no allowed topic',
+    'a missing ALLOWED_TOPICS',
     { ...onAppEngine, ALLOWED_TOPICS: undefined },
     /^ALLOWED_TOPICS is not set\. Expected: /,
   ],
-  ['an empty name', { ...onAppEngine, ALLOWED_TOPICS: 'out,' }, /^ALLOWED_TOPICS is ""\. Expected: /],
-  ['a pattern', { ...onAppEngine, ALLOWED_TOPICS: '*' }, /^ALLOWED_TOPICS is "\*"\. Expected: /],
   [
-    'no dead letters',
+    'an empty name in ALLOWED_TOPICS',
+    { ...onAppEngine, ALLOWED_TOPICS: 'out,' },
+    /^ALLOWED_TOPICS is ""\. Expected: /,
+  ],
+  [
+    'a wildcard in ALLOWED_TOPICS',
+    { ...onAppEngine, ALLOWED_TOPICS: '*' },
+    /^ALLOWED_TOPICS is "\*"\. Expected: /,
+  ],
+  [
+    'a blank DEAD_LETTER_TOPIC',
     { ...onAppEngine, DEAD_LETTER_TOPIC: ' ' },
     /^DEAD_LETTER_TOPIC is not set\. Expected: /,
   ],
-  ['a bad queue', { ...onAppEngine, DELAY_QUEUE: 'a/b' }, /^DELAY_QUEUE is "a\/b"\. Expected: /],
+  ['an invalid DELAY_QUEUE', { ...onAppEngine, DELAY_QUEUE: 'a/b' }, /^DELAY_QUEUE is "a\/b"\. Expected: /],
   [
-    'queues twice over',
+    'DELAY_QUEUE combined with DELAY_QUEUES',
     { ...onAppEngine, DELAY_QUEUES: 'a,b' },
     /^DELAY_QUEUE is "delay-queue"\. Expected: no value, because DELAY_QUEUES is set/,
   ],
   [
-    'one queue twice',
+    'a duplicate in DELAY_QUEUES',
     { ...onAppEngine, DELAY_QUEUE: '', DELAY_QUEUES: 'a,b,a' },
     /^DELAY_QUEUES is "a,b,a"\. Expected: a list without duplicates/,
   ],
   [
-    'a queue without a name',
+    'an empty name in DELAY_QUEUES',
     { ...onAppEngine, DELAY_QUEUE: '', DELAY_QUEUES: 'a,' },
     /^DELAY_QUEUES is ""\. Expected: /,
   ],
   [
-    'no queue at all',
+    'an empty DELAY_QUEUE without DELAY_QUEUES',
     { ...onAppEngine, DELAY_QUEUE: '' },
     /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/,
   ],
-  ['another GAE_ENV', { ...common, GAE_ENV: 'local' }, /^OIDC_AUDIENCE is not set\. Expected: /],
-  ['an empty audience', { ...elsewhere, OIDC_AUDIENCE: 'https://r.example,' }, /^OIDC_AUDIENCE is "/],
-  ['no location', { ...onAppEngine, TASKS_LOCATION: undefined }, /^TASKS_LOCATION is not set\. Expected: /],
-  ['a port in words', { ...onAppEngine, PORT: 'http' }, /^PORT is "http"\. Expected: /],
-  ['a port too high', { ...onAppEngine, PORT: '65536' }, /^PORT is "65536"\. Expected: /],
-  ['no attempts', { ...onAppEngine, QUEUE_MAX_ATTEMPTS: '0' }, /^QUEUE_MAX_ATTEMPTS is "0"\. Expected: /],
   [
-    'an emulator URL',
+    'GAE_ENV=local without OIDC_AUDIENCE',
+    { ...common, GAE_ENV: 'local' },
+    /^OIDC_AUDIENCE is not set\. Expected: /,
+  ],
+  [
+    'an empty entry in OIDC_AUDIENCE',
+    { ...elsewhere, OIDC_AUDIENCE: 'https://r.example,' },
+    /^OIDC_AUDIENCE is "/,
+  ],
+  [
+    'a missing TASKS_LOCATION',
+    { ...onAppEngine, TASKS_LOCATION: undefined },
+    /^TASKS_LOCATION is not set\. Expected: /,
+  ],
+  ['a non-numeric PORT', { ...onAppEngine, PORT: 'http' }, /^PORT is "http"\. Expected: /],
+  ['a PORT above 65535', { ...onAppEngine, PORT: '65536' }, /^PORT is "65536"\. Expected: /],
+  [
+    'QUEUE_MAX_ATTEMPTS=0',
+    { ...onAppEngine, QUEUE_MAX_ATTEMPTS: '0' },
+    /^QUEUE_MAX_ATTEMPTS is "0"\. Expected: /,
+  ],
+  [
+    'a URL in CLOUD_TASKS_EMULATOR_HOST',
     { ...onAppEngine, CLOUD_TASKS_EMULATOR_HOST: 'http://x' },
     /^CLOUD_TASKS_EMULATOR_HOST is /,
   ],
@@ -177,64 +201,84 @@ const refused: readonly (readonly [string, Record<string, string | undefined>, R
     /^PUBSUB_EMULATOR_HOST is "something"\. Expected: host:port/,
   ],
   [
-    'a Firestore emulator without brackets',
+    'an IPv6 Firestore emulator address without brackets',
     { ...onAppEngine, FIRESTORE_EMULATOR_HOST: '::1:21000' },
     /^FIRESTORE_EMULATOR_HOST is "::1:21000"\. Expected: /,
   ],
   [
-    'an emulator without such a port',
+    'an emulator port above 65535',
     { ...onAppEngine, CLOUD_TASKS_EMULATOR_HOST: 'h:99999' },
     /^CLOUD_TASKS_EMULATOR_HOST is "h:99999"/,
   ],
   [
-    'a project with a space',
+    'a project ID with a space',
     { ...onAppEngine, GOOGLE_CLOUD_PROJECT: 'a b' },
     /^GOOGLE_CLOUD_PROJECT is "a b"/,
   ],
   [
-    'a service that is none',
+    'an invalid REPUBLISHER_SERVICE',
     { ...onAppEngine, REPUBLISHER_SERVICE: 'a b' },
     /^REPUBLISHER_SERVICE is "a b"\. Expected: /,
   ],
   [
-    'an account that nothing uses',
+    'an unused REPUBLISHER_SERVICE_ACCOUNT on App Engine',
     { ...onAppEngine, REPUBLISHER_SERVICE_ACCOUNT: 'a@b' },
     /^REPUBLISHER_SERVICE_ACCOUNT is "a@b"\. Expected: no value on App Engine, unless/,
   ],
-  ['nothing that proves the caller', common, /^OIDC_AUDIENCE is not set\. Expected: .*outside App Engine/],
-  ['ALLOW_UNAUTH does nothing', { ...common, ALLOW_UNAUTH: '1' }, /^OIDC_AUDIENCE is not set\. Expected: /],
   [
-    'an audience alone',
+    'a missing OIDC_AUDIENCE outside App Engine',
+    common,
+    /^OIDC_AUDIENCE is not set\. Expected: .*outside App Engine/,
+  ],
+  [
+    'a missing OIDC_AUDIENCE, even with ALLOW_UNAUTH=1',
+    { ...common, ALLOW_UNAUTH: '1' },
+    /^OIDC_AUDIENCE is not set\. Expected: /,
+  ],
+  [
+    'OIDC_AUDIENCE without OIDC_SERVICE_ACCOUNT outside App Engine',
     { ...elsewhere, OIDC_SERVICE_ACCOUNT: '' },
     /^OIDC_SERVICE_ACCOUNT is not set\. Expected: /,
   ],
   [
-    'no e-mail',
+    'an OIDC_SERVICE_ACCOUNT that is not an email address',
     { ...elsewhere, OIDC_SERVICE_ACCOUNT: 'caller' },
     /^OIDC_SERVICE_ACCOUNT is "caller"\. Expected: /,
   ],
-  ['no URL', { ...elsewhere, OIDC_AUDIENCE: 'later' }, /^REPUBLISHER_URL is not set\. Expected: /],
-  ['half of OIDC', { ...onAppEngine, OIDC_AUDIENCE: 'x' }, /^OIDC_SERVICE_ACCOUNT is not set\. Expected: /],
   [
-    'a URL that Cloud Tasks never calls',
+    'a missing REPUBLISHER_URL if OIDC_AUDIENCE is not a URL',
+    { ...elsewhere, OIDC_AUDIENCE: 'later' },
+    /^REPUBLISHER_URL is not set\. Expected: /,
+  ],
+  [
+    'OIDC_AUDIENCE without OIDC_SERVICE_ACCOUNT on App Engine',
+    { ...onAppEngine, OIDC_AUDIENCE: 'x' },
+    /^OIDC_SERVICE_ACCOUNT is not set\. Expected: /,
+  ],
+  [
+    'a REPUBLISHER_URL without https',
     { ...elsewhere, REPUBLISHER_URL: 'http://r.example' },
     /^REPUBLISHER_URL is "http:\/\/r.example"\. Expected: an https URL/,
   ],
-  ['a URL without tokens', { ...onAppEngine, REPUBLISHER_URL: 'https://r.example' }, /^REPUBLISHER_URL is "/],
   [
-    'a service elsewhere',
+    'REPUBLISHER_URL without OIDC settings',
+    { ...onAppEngine, REPUBLISHER_URL: 'https://r.example' },
+    /^REPUBLISHER_URL is "/,
+  ],
+  [
+    'REPUBLISHER_SERVICE outside App Engine',
     { ...elsewhere, REPUBLISHER_SERVICE: 's' },
     /^REPUBLISHER_SERVICE is "s"\. Expected: /,
   ],
   [
-    'another account',
+    'a REPUBLISHER_SERVICE_ACCOUNT that differs from OIDC_SERVICE_ACCOUNT',
     { ...elsewhere, REPUBLISHER_SERVICE_ACCOUNT: 'b@c' },
     /^REPUBLISHER_SERVICE_ACCOUNT is /,
   ],
 ];
 
 for (const [name, environment, text] of refused) {
-  test(`readConfig throws a one-line ConfigError: ${name}`, () => {
+  test(`readConfig throws a one-line ConfigError for ${name}`, () => {
     assert.throws(
       () => readConfig(environment),
       (error) => error instanceof ConfigError && text.test(error.message) && !error.message.includes('\n'),

@@ -30,39 +30,39 @@ test('the payload store is on unless DELAY_PAYLOADS is off', () => {
 });
 
 const REFUSED: readonly (readonly [what: string, variables: Record<string, string>, says: RegExp])[] = [
-  ['no queue', {}, /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/],
+  ['a missing queue', {}, /^DELAY_QUEUE is not set\. Expected: .*DELAY_QUEUES/],
   [
-    'both',
+    'DELAY_QUEUE combined with DELAY_QUEUES',
     { DELAY_QUEUE: 'a', DELAY_QUEUES: 'b,c' },
     /^DELAY_QUEUE is "a"\. Expected: no value, because DELAY_QUEUES is set/,
   ],
   [
-    'one of them twice',
+    'a duplicate queue',
     { DELAY_QUEUES: 'a,b,a' },
     /^DELAY_QUEUES is "a,b,a"\. Expected: a list without duplicates/,
   ],
   [
-    'one of them twice in two forms',
+    'a queue listed by both its ID and its full name',
     { DELAY_QUEUES: `a,${full('a')}` },
     /^DELAY_QUEUES is .* a list without duplicates/,
   ],
-  ['an empty one', { DELAY_QUEUES: 'a,,b' }, /^DELAY_QUEUES is ""\. Expected: a queue ID/],
-  ['one that is none', { DELAY_QUEUES: 'a,b/c' }, /^DELAY_QUEUES is "b\/c"\. Expected: a queue ID/],
-  ['spaces for commas', { DELAY_QUEUES: 'a b' }, /^DELAY_QUEUES is "a b"\. Expected: a queue ID/],
-  ['an ID without its location', { DELAY_QUEUES: 'a', TASKS_LOCATION: '' }, /^TASKS_LOCATION is not set/],
+  ['an empty queue ID', { DELAY_QUEUES: 'a,,b' }, /^DELAY_QUEUES is ""\. Expected: a queue ID/],
+  ['an invalid queue ID', { DELAY_QUEUES: 'a,b/c' }, /^DELAY_QUEUES is "b\/c"\. Expected: a queue ID/],
+  ['a space-separated queue list', { DELAY_QUEUES: 'a b' }, /^DELAY_QUEUES is "a b"\. Expected: a queue ID/],
+  ['a queue ID without a location', { DELAY_QUEUES: 'a', TASKS_LOCATION: '' }, /^TASKS_LOCATION is not set/],
   [
-    'a ledger that is none',
+    'an unknown ledger mode',
     { DELAY_QUEUE: 'a', DELAY_LEDGER: 'on' },
     /^DELAY_LEDGER is "on"\. Expected: keys or all or off/,
   ],
   [
-    'another word for no',
+    'a DELAY_PAYLOADS value other than "on" or "off"',
     { DELAY_QUEUE: 'a', DELAY_PAYLOADS: 'no' },
     /^DELAY_PAYLOADS is "no"\. Expected: on or off/,
   ],
 ];
 for (const [what, variables, says] of REFUSED) {
-  test(`delayConfig rejects an invalid queue or option and names the variable: ${what}`, () => {
+  test(`delayConfig rejects ${what} and names the variable`, () => {
     assert.throws(
       () => read(variables),
       (error) => error instanceof ConfigError && says.test(error.message),

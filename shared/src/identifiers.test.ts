@@ -77,16 +77,16 @@ const CASES: Readonly<Record<string, () => Promise<readonly Line[]>>> = {
   'a dedupId that is none': () =>
     delivered(compose(done, [once()]), [messageOf('1', { dedupId: `${SECRET}\ud800` })]),
   'a failure with a scheduleKey': () => delivered(failing, [messageOf('1', { scheduleKey: SECRET })]),
-  'a sequenceKey and an ordering key': () =>
+  'a failure with a sequenceKey and an ordering key': () =>
     delivered(failing, [{ ...messageOf('1', { sequence: '1', sequenceKey: SECRET }), orderingKey: SECRET }]),
-  'a stream that fails': async () => {
+  'a failure in an ordered stream': async () => {
     const clock = virtualClock();
     const streams = orderedDelivery(memoryStreams({ clock }), { clock, retry: { maxAttempts: 1 } });
     return delivered(compose(failing, [streams.middleware]), [
       messageOf('1', { sequence: '1', sequenceKey: SECRET }),
     ]);
   },
-  'a row of the outbox that can never be published': async () => {
+  'an outbox row that cannot be published': async () => {
     const lines: Line[] = [];
     const clock = virtualClock();
     const store = memoryOutbox({ clock });
@@ -104,7 +104,7 @@ const CASES: Readonly<Record<string, () => Promise<readonly Line[]>>> = {
 };
 
 for (const [name, play] of Object.entries(CASES)) {
-  test(`log lines above DEBUG contain a publisher's identifier only as a short hash: ${name}`, async () => {
+  test(`for ${name}, log lines above DEBUG contain a publisher's identifier only as a short hash`, async () => {
     const lines = await play();
     const above = lines.filter(({ severity }) => severity !== 'DEBUG');
     assert.ok(above.length > 0 || name.includes('dead-lettered'), 'no line was written');

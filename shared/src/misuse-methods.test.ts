@@ -202,7 +202,7 @@ const MADE: Readonly<Record<string, Made>> = {
     },
     without: ['deleteExpired', 'tidy'],
   },
-  'what answers a sweep': {
+  sweepHandlers: {
     object: {
       sagas: sweepSagas(sagaStore, publisher, { topic, clock }),
       schedules: sweepSchedules(ledger, queue, { clock }),

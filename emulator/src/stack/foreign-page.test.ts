@@ -70,16 +70,18 @@ const FOREIGN: Readonly<Record<string, (port: string) => Record<string, string>>
   'the origin of another site': () => ({ origin: 'https://evil.example' }),
   'the origin of another server on this machine': () => ({ origin: 'http://localhost:3000' }),
   'an opaque origin': () => ({ origin: 'null' }),
-  'a name that was rebound': (port) => ({ host: `evil.example:${port}` }),
-  'a name that begins like ours': (port) => ({ host: `localhost.evil.example:${port}` }),
-  'an address of another machine': (port) => ({ host: `192.168.1.4:${port}` }),
-  'a rebound name with its own origin': (port) => ({
+  'a foreign Host header (DNS rebinding)': (port) => ({ host: `evil.example:${port}` }),
+  'a foreign Host header that starts with "localhost."': (port) => ({
+    host: `localhost.evil.example:${port}`,
+  }),
+  'a Host header with the IP address of another machine': (port) => ({ host: `192.168.1.4:${port}` }),
+  'a same-origin request to a foreign host (DNS rebinding)': (port) => ({
     host: `evil.example:${port}`,
     origin: `http://evil.example:${port}`,
     'sec-fetch-site': 'same-origin',
   }),
-  'a request of another site without an origin': () => ({ 'sec-fetch-site': 'cross-site' }),
-  'a request of another port without an origin': () => ({ 'sec-fetch-site': 'same-site' }),
+  'a cross-site request without an Origin header': () => ({ 'sec-fetch-site': 'cross-site' }),
+  'a same-site request without an Origin header': () => ({ 'sec-fetch-site': 'same-site' }),
 };
 
 for (const [what, headersOf] of Object.entries(FOREIGN)) {

@@ -51,27 +51,27 @@ const republish = (nth: readonly number[], action: object): Rule => ({
 });
 
 const CASES: Readonly<Record<string, Case>> = {
-  'createTask is done and its reply is lost: the call is made again': {
+  'a lost createTask response causes a retry of the call': {
     early: [create([1], { type: 'lose-reply' })],
   },
-  'createTask is done and its reply is lost: the message is delivered again': {
+  'a lost createTask response causes a redelivery': {
     early: [create([1], { type: 'lose-reply', code: 'INTERNAL' })],
   },
-  'createTask is refused for the moment': { early: [create([1, 2], { type: 'fail', code: 'UNAVAILABLE' })] },
-  'the function’s answer to Pub/Sub is lost': {
+  'createTask is temporarily unavailable': { early: [create([1, 2], { type: 'fail', code: 'UNAVAILABLE' })] },
+  'the function’s response to Pub/Sub is lost': {
     early: [{ service: 'pubsub', method: 'push', nth: [1], action: { type: 'lose-reply' } }],
   },
-  'the republisher answers late, after its caller has gone': {
+  'the republisher responds after Cloud Tasks has disconnected': {
     late: [republish([1], { type: 'delay', ms: 300 }), dispatch({ type: 'lose-reply' })],
     repeats: 'plain',
   },
-  'the task is run twice at once': { late: [dispatch({ type: 'duplicate' })], repeats: 'plain' },
-  'the task is run twice at once, while the publish takes its time': {
+  'the task runs twice concurrently': { late: [dispatch({ type: 'duplicate' })], repeats: 'plain' },
+  'the task runs twice concurrently during a slow publish': {
     late: [republish([1], { type: 'delay', ms: 300 }), dispatch({ type: 'duplicate' })],
     repeats: 'plain',
   },
   'the publish fails': { late: [republish([1], { type: 'fail', code: 'PERMISSION_DENIED' })] },
-  'the publish is done and its reply is lost': {
+  'the publish succeeds but its response is lost': {
     late: [republish([1], { type: 'lose-reply' })],
     repeats: 'any',
   },
@@ -80,8 +80,8 @@ const CASES: Readonly<Record<string, Case>> = {
 /** The message variants, with the topic (`back`) that the republisher publishes each to. */
 const ROUTES = [
   { name: 'delay', route: 'delay', back: 'delay-out', attributes: {} },
-  { name: 'delay, by key', route: 'delay', back: 'delay-out', attributes: { scheduleKey: 'k' } },
-  { name: 'pipeline, which has a store behind', route: 'pipeline', back: 'pipeline-in', attributes: {} },
+  { name: 'delay with a scheduleKey', route: 'delay', back: 'delay-out', attributes: { scheduleKey: 'k' } },
+  { name: 'pipeline with deduplication', route: 'pipeline', back: 'pipeline-in', attributes: {} },
 ] as const;
 type Route = (typeof ROUTES)[number];
 
@@ -127,7 +127,7 @@ for (const each of ROUTES) {
   const out = `${each.route}-out-sub`;
 
   for (const [name, { early = [], late = [], repeats }] of Object.entries(CASES)) {
-    test(`${each.name} delivers on time despite a fault (${name})`, async () => {
+    test(`${each.name} delivers on time if ${name}`, async () => {
       stack.faults.set({ rules: early });
       const dueMs = await scheduled(each);
       await stack.clock.advance(dueMs - stack.clock.now() - 1);

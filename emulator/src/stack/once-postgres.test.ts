@@ -6,8 +6,7 @@ import { until } from '../until.ts';
 import { laterFixture } from './later-fixture.ts';
 import { startToolkit } from './toolkit.ts';
 
-const TITLE =
-  'the claims of dedup and pipeline are in Postgres, everything else is in Firestore, and the stack says so';
+const TITLE = 'a stack with store "postgres" keeps deduplication claims in Postgres instead of Firestore';
 
 if (postgresBinaries().length === 0) {
   test(TITLE, { skip: 'no postgres on this machine' }, () => {});

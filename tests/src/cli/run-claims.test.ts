@@ -13,7 +13,7 @@ import { poolOf } from '../jobs/postgres-jobs.ts';
 import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 
 const BIN = fileURLToPath(new URL('../../../shared/bin/pubsub-guarantees.js', import.meta.url));
-const TITLE = 'claims migrate makes the table, grants it, and claims tidy deletes what has expired';
+const TITLE = 'claims migrate creates the table and grants access, and claims tidy deletes expired claims';
 
 const [binaries] = postgresBinaries();
 if (binaries === undefined) {

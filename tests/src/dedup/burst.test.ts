@@ -74,7 +74,7 @@ async function burst(t: TestContext, store: ClaimStore, ids: number): Promise<vo
 }
 
 const within = (store: string): string =>
-  `B53: 300 duplicates of completed messages at once are 300 acks within a second: ${store}`;
+  `B53: with ${store}, 300 concurrent duplicates of completed messages are acked within a second`;
 
 test(within('Firestore'), async (t) => {
   const server = await startFirestore({ clock: systemTime() });

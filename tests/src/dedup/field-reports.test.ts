@@ -58,7 +58,8 @@ test('B36: an unreachable Redis causes a retry, or a possibleDuplicate run if th
   }
 });
 
-const EVICTED = 'B44: records that are evicted cost a rerun each and no error, and the policy is warned of';
+const EVICTED =
+  'B44: a Redis eviction policy causes a warning, and evicted keys can be claimed again without an error';
 if (!hasRedisServer()) {
   test(EVICTED, { skip: 'no redis-server on the PATH' }, () => {});
 } else {

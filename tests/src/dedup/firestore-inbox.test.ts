@@ -180,11 +180,11 @@ test('the query for unpublished rows selects their state and lease fields but no
 });
 
 for (const [what, action] of [
-  ['whose reply is lost', { type: 'lose-reply' }],
-  ['that is said to be aborted, and is not', { type: 'lose-reply', code: 'ABORTED' }],
-  ['after which the connection breaks', { type: 'cut', when: 'after' }],
+  ['its response is lost', { type: 'lose-reply' }],
+  ['it is reported as aborted', { type: 'lose-reply', code: 'ABORTED' }],
+  ['the connection then breaks', { type: 'cut', when: 'after' }],
 ] as const) {
-  test(`a commit ${what} is detected, so its effect and publish happen once`, async (t) => {
+  test(`a successful commit applies its effect and publishes once, even if ${what}`, async (t) => {
     const publisher = memoryPublisher();
     const { deliver, read, runs, faults } = await bank(t, {
       rules: [{ ...commit, nth: 1, action }],

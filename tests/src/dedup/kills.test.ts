@@ -94,7 +94,7 @@ const STORES: readonly Store[] = [
     },
   },
   {
-    name: 'Postgres, killed once itself',
+    name: 'Postgres, which is also killed once',
     ...(postgres === undefined && { missing: 'no postgres on this machine' }),
     async start() {
       assert.ok(postgres !== undefined);
@@ -122,7 +122,7 @@ describe('deduplication in processes that are killed', { concurrency: true }, ()
   after(() => rm(compiled, { recursive: true, force: true }));
 
   for (const { name, missing, start } of STORES) {
-    const title = `two processes killed ${KILLS} times lose no message: ${name}`;
+    const title = `two processes killed ${KILLS} times lose no message with ${name}`;
     test(title, missing === undefined ? {} : { skip: missing }, async (t) => {
       const { store, killServer, close } = await start();
       try {

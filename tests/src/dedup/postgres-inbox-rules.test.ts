@@ -163,11 +163,11 @@ for (const [what, write] of [
     async (tx: PostgresTransaction) => tx.query(`select 'x'::integer`).catch(() => {}),
   ],
   [
-    'that is not waited for',
+    'in a query that is not awaited',
     async (tx: PostgresTransaction) => void tx.query(`select 'x'::integer`).catch(() => {}),
   ],
   [
-    'that only the commit shows',
+    'that is deferred until the commit',
     async (tx: PostgresTransaction) => void (await tx.query('insert into public.late values (1)')),
   ],
 ] as const) {
@@ -252,7 +252,7 @@ test('BEGIN, COMMIT and ROLLBACK inside the handler act on a savepoint', { skip 
 
 const SWALLOWED: readonly (readonly [string, string, readonly (readonly [string, unknown[]?])[]])[] = [
   ['a ROLLBACK', 'TRANSACTION_HELD', [['rollback']]],
-  ['two transactions that overlap', 'TRANSACTION_HELD', [['begin'], ['begin'], ['commit'], ['rollback']]],
+  ['two overlapping transactions', 'TRANSACTION_HELD', [['begin'], ['begin'], ['commit'], ['rollback']]],
   ['a value that the client cannot encode', 'TRANSACTION_REFUSED', [['select $1::json', [{ cents: 1n }]]]],
 ];
 for (const [what, code, statements] of SWALLOWED) {

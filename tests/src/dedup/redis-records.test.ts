@@ -75,16 +75,16 @@ if (!hasRedisServer()) {
 
   describe('records in Redis', () => {
     for (const [what, messageId, bytes] of [
-      ['a number as the service gives', '11893021884321456', 21],
+      ['a typical Pub/Sub number', '11893021884321456', 21],
       ['a short number', '7', 21],
-      ['the longest number', '9999999999999999999', 21],
-      ['zeros inside a number', '1000000000000000001', 21],
+      ['the largest 19-digit number', '9999999999999999999', 21],
+      ['a number with inner zeros', '1000000000000000001', 21],
       ['a UUID', '0a1b2c3d-0000-4e5f-8000-00000000000f', 28],
-      ['a UUID in capitals', '0A1B2C3D-0000-4E5F-8000-00000000000F', 48],
-      ['a number with a zero in front', '017', 15],
-      ['a number that is too long', '12345678901234567890', 32],
-      ['text', 'a b\nc ł', 20],
-      ['nothing', '', 12],
+      ['an uppercase UUID', '0A1B2C3D-0000-4E5F-8000-00000000000F', 48],
+      ['a number with a leading zero', '017', 15],
+      ['a 20-digit number', '12345678901234567890', 32],
+      ['an arbitrary string', 'a b\nc ł', 20],
+      ['empty', '', 12],
     ] as const) {
       test(`a message ID that is ${what} round-trips through a record of ${bytes} bytes`, () =>
         withStore(async (redis, store) => {

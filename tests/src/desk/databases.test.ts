@@ -160,7 +160,7 @@ async function listAndShow<Tx>(t: TestContext, url: string, store: JobStore<Tx>)
 }
 
 const BY_STATE = 'jobs are listed by state, each with its timeline';
-const OF_JOBS = 'a dead job that dies again stops the canary, and an older plan leaves it alone';
+const OF_JOBS = 'a relaunch stops if its canary job fails again, and an older plan skips that job';
 
 test(`in Postgres, ${OF_JOBS}`, { skip }, async (t) => {
   const { pool } = ground!.own;

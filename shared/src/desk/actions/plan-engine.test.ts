@@ -226,7 +226,7 @@ function faulty(
 }
 
 for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refusal'] as const) {
-  test(`a relaunch runs each message once and reports correct counts if the process ${how} at any write`, async () => {
+  test(`a relaunch runs each message once and reports correct counts despite the fault "${how}" at any write`, async () => {
     for (let at = 1; ; at += 1) {
       const world = await afterIncident(4);
       const draft = await world.ask('dead-letters relaunch', ALL);
@@ -248,7 +248,7 @@ for (const how of ['dies before', 'dies after', 'loses the reply', 'reads a refu
     }
   });
 
-  test(`a replay runs each missed message once if the process ${how} at any write`, async () => {
+  test(`a replay runs each missed message once despite the fault "${how}" at any write`, async () => {
     for (let at = 1; ; at += 1) {
       const { world, period } = await afterMissedPeriod();
       const draft = await world.ask('replay', period);
@@ -335,8 +335,8 @@ test('the sweep makes only one query if no plan is active', async () => {
 });
 
 for (const [when, pausedMs] of [
-  ['at once', 0],
-  ['after its driver has left', 30_000],
+  ['immediately', 0],
+  ['after the sweep stops running it', 30_000],
 ] as const) {
   test(`a paused plan that is stopped ${when} gets exactly one "plan ended" audit record`, async () => {
     const world = await afterIncident(3);
