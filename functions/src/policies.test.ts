@@ -82,7 +82,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
     assert.deepEqual(processing.topics(), [OUT, OUT]);
   });
 
-  test(`${target}: if the claim store is down, only DEDUP_ON_STORE_UNAVAILABLE=process forwards`, async () => {
+  test(`${target}: if the claim store is down, messages are nacked unless DEDUP_ON_STORE_UNAVAILABLE=process`, async () => {
     const down = (): Promise<never> => Promise.reject(new TransientError('STORE_UNAVAILABLE', 'down'));
     const store: ClaimStore = { claim: down, renew: down, complete: down, release: down };
     const waiting = await setUp(target, {}, store);
@@ -94,7 +94,7 @@ for (const target of ['dedup', 'pipeline'] as const) {
   });
 }
 
-test('a conflict whose dead letter cannot be published is not acked', async () => {
+test('a message with a conflicting dedupId is nacked if its dead letter cannot be published', async () => {
   const clock = virtualClock();
   const claims = memoryClaims({ clock });
   const first = await setUp('dedup', {}, claims);

@@ -73,7 +73,7 @@ const REJECTED: readonly (readonly [kind: string, variables: Record<string, stri
 ];
 
 for (const [kind, variables, message] of REJECTED) {
-  test(`${kind} does not start: ${message.source}`, () => {
+  test(`a ${kind} function rejects invalid policy variables with the error ${message.source}`, () => {
     const [problem] = checkFunction(kind, { ...BASE, ...variables }, {});
     assert.match(problem?.text ?? 'accepted', message);
   });

@@ -63,7 +63,7 @@ async function send(
   return { status: answer.split(' ', 2)[1] ?? '', seen: seen[0] };
 }
 
-test('takeRequests does not take over another server, even if that server gets the first request', async (t) => {
+test('takeRequests leaves a server on another port unchanged, even if that server gets the first request', async (t) => {
   const other = createServer((_, response) => response.end('metrics')).listen(0, '127.0.0.1');
   t.after(() => other.close());
   await once(other, 'listening');
@@ -111,7 +111,7 @@ test('the listener receives the request headers unchanged', async () => {
   assert.equal(Object.hasOwn(bare.headers, 'content-type'), false);
 });
 
-test('bodyOf does not return a truncated body', async () => {
+test('bodyOf returns no partial body if the request ends before its Content-Length', async () => {
   const { seen: got } = await send(['x-goog-pubsub-message-id: 1'], Buffer.from('hel'), 5);
   assert.ok(got === undefined || 'error' in got);
 });
@@ -132,7 +132,7 @@ test('an error in the listener is logged and returns 500', async () => {
   assert.match(lines.join('\n'), /"severity":"ERROR".*a bug/);
 });
 
-test("the framework's server accepts as many attribute headers as Pub/Sub allows", async () => {
+test('after raiseHeaderLimit, the server accepts 100 Pub/Sub attributes of maximum size as headers', async () => {
   const names = Array.from({ length: 100 }, (_, index) => String(index).padStart(256, 'k'));
   const headers = Object.fromEntries(names.map((name) => [name, 'v'.repeat(1_024)]));
   const { status } = await fetch(`http://127.0.0.1:${portOf(server)}/`, {

@@ -184,7 +184,7 @@ test('a start event publishes one command and schedules a timer, even if it is d
   assert.equal(tasks.created.length, 1, `it waits in the queue from ${clock.now()} on`);
 });
 
-test('the sweep wakes a saga whose timer was lost, and an invalid event is dead-lettered', async () => {
+test('the sweep wakes a saga whose timer was lost, and an invalid saga event is dead-lettered', async () => {
   const { published, sweeps, context, deliver, clock } = await running();
   await deliver(trip.start('t1', { city: 'Ulm' }, { topic: 'saga' }), 'm1');
   await clock.advance(200_000);
@@ -219,7 +219,7 @@ test('an event that meets transaction contention is rescheduled instead of nacke
   assert.deepEqual(await deliver(start, 'm2'), ack('handled'));
 });
 
-test('a command that cannot be published is left to the relay, and its event is acknowledged', async () => {
+test('the saga function acks an event and leaves its command to the outbox relay if the publish fails', async () => {
   const publisher = { publish: () => Promise.reject(new TransientError('TOPIC_NOT_FOUND', 'no topic')) };
   const start = trip.start('t1', { city: 'Ulm' }, { topic: 'saga' });
   const withoutRelay = await running(undefined, { publisher });
@@ -229,7 +229,7 @@ test('a command that cannot be published is left to the relay, and its event is 
   assert.deepEqual(await withRelay.deliver(start, 'm1'), ack());
 });
 
-test('an event of an unreadable instance is rescheduled for a day, and then nacked', async () => {
+test('an event for an unreadable saga instance is rescheduled for up to a day, and then nacked', async () => {
   const { tasks, deliver, clock } = await running((inbox) => ({
     ...inbox,
     transact: () => Promise.reject(new TransientError('UNREADABLE_SAGA', 'damaged')),

@@ -29,7 +29,7 @@ const PROJECT = 'demo-project';
 const SECOND_MS = 1_000;
 /** The subscription's name as it appears in a push. */
 const SOURCE = `projects/${PROJECT}/subscriptions/fifo-in-sub`;
-/** `late` is deployed after its publishers, whose collections have their own prefix. */
+/** The `late` function is deployed after its publishers. Their collections use the prefix `shop`. */
 const FUNCTIONS = {
   fifo: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s' },
   late: { OUTBOX: 'on', ORDER_GAP_TIMEOUT: '30s', ORDER_START: 'counter', COLLECTION_PREFIX: 'shop' },
@@ -181,7 +181,8 @@ async function waiting(key: string): Promise<number> {
   const isWaiting = async () =>
     (await streams.get()).docs.some((found) => found.get('waitingSince') !== null);
   await until(isWaiting, `${key} waits`);
-  // The function adds the real time since its last read, so its timestamp may be ahead of the frozen clock.
+  // The function estimates the store's time by adding the real time since its last read, so this timestamp may be ahead
+  // of the frozen clock.
   const stamp: string = (await streams.get()).docs[0]?.get('waitingSince');
   return Date.parse(stamp.slice(stamp.indexOf(' ') + 1));
 }
@@ -246,7 +247,7 @@ test('a wake-up retries a failed message without a sweep, and the held messages 
   stack.faults.clear();
 });
 
-test('an invalid wake-up gets a 4xx with a reason, and 200 on its last attempt', async () => {
+test("POST /wake returns 4xx with a reason for an invalid task, but 200 on the task's last attempt", async () => {
   const known = (key: string, consumer = 'fifo') => JSON.stringify({ v: 2, consumer, source: SOURCE, key });
   await publish('fifo', 'known', [1]);
   await arrived('fifo-out');
@@ -354,7 +355,7 @@ test('with ORDER_START=counter, a new consumer joins an old stream without skipp
   assert.deepEqual(await arrived('dead-letters'), ['old 199997'], 'later than its time, and visible');
 });
 
-test('with ORDER_START=counter, a new stream starts immediately from the prefixed outbox', async () => {
+test('with ORDER_START=counter, a new stream from an outbox under COLLECTION_PREFIX starts without a wait', async () => {
   const names = { rows: 'shop-outbox-rows', streams: 'shop-outbox-streams', counters: 'shop-counters' };
   const payloads = firestorePayloads(firestore, { collection: 'shop-payload' });
   const large = 'x'.repeat(1_200_000);

@@ -30,7 +30,7 @@ function setUp(
   return { asked, lines, deliver, codes };
 }
 
-test('the second delivery reads the configured subscription and logs each conflict once', async () => {
+test('the timeout check reads the subscription during the second delivery and logs each conflict once', async () => {
   const short = { ackDeadlineMs: 10_000, messageRetentionMs: 31 * 86_400_000 };
   const { asked, lines, codes, deliver } = setUp({ SOURCE_SUBSCRIPTION: 'orders' }, async () => short);
   await deliver();
@@ -53,7 +53,7 @@ test("without SOURCE_SUBSCRIPTION, the delivery's subscription is read in the ba
   assert.deepEqual(asked, ['projects/p/subscriptions/delivered']);
 });
 
-test('a failed delivery also counts as the first delivery', async () => {
+test('the timeout check reads the subscription during the second delivery even if the first failed', async () => {
   const { asked, deliver } = setUp(
     {},
     async () => ({}),
@@ -65,7 +65,7 @@ test('a failed delivery also counts as the first delivery', async () => {
   assert.equal(asked.length, 1);
 });
 
-test('a later delivery retries a subscription read that returned nothing', async () => {
+test('the timeout check reads the subscription again on a later delivery if the read returned nothing', async () => {
   const answers = [undefined, { messageRetentionMs: 600_000 }];
   const { asked, codes, deliver } = setUp({ DEDUP_RETENTION: '1h' }, async () => answers.shift());
   for (let count = 0; count < 5; count += 1) {
@@ -87,7 +87,7 @@ test("after three failed subscription reads, only the function's own settings ar
   assert.deepEqual(codes(), ['RETENTION_TOO_SHORT']);
 });
 
-test('B44: the eviction policy is checked when Redis responds, however late', async () => {
+test('B44: a Redis eviction policy that can evict claims is logged even if Redis responds late', async () => {
   let answer = (_policy: string): void => {};
   const policy = new Promise<string>((resolve) => (answer = resolve));
   const { codes } = setUp({ SOURCE_SUBSCRIPTION: 'orders' }, undefined, policy);
@@ -109,7 +109,7 @@ test('a subscription read that rejects logs one warning and affects no delivery'
   assert.equal(lines.length, 1);
 });
 
-test('CHECK_WINDOWS=off reads nothing and logs nothing', async () => {
+test('with CHECK_WINDOWS=off, a function reads no subscription settings and logs no timeout warnings', async () => {
   const off = { SOURCE_SUBSCRIPTION: 'orders', CHECK_WINDOWS: 'off' };
   const { asked, lines, deliver } = setUp(off, undefined, Promise.resolve('allkeys-lru'));
   await deliver();
@@ -123,7 +123,7 @@ const start = (environment: Record<string, string>, subscription?: SubscriptionW
     subscriptionWindows: async () => subscription,
   });
 
-test('only CHECK_WINDOWS=enforce prevents startup if there is a known conflict', async () => {
+test('conflicting timeouts or retention periods prevent startup only with CHECK_WINDOWS=enforce', async () => {
   const month = { messageRetentionMs: 31 * 86_400_000 };
   await assert.rejects(
     start({ CHECK_WINDOWS: 'enforce' }, month),
@@ -137,5 +137,5 @@ test('only CHECK_WINDOWS=enforce prevents startup if there is a known conflict',
   await start({}, month);
 });
 
-test('CHECK_WINDOWS=enforce assumes no retention for a subscription that it cannot read', () =>
+test("CHECK_WINDOWS=enforce does not prevent startup if the subscription's retention cannot be read", () =>
   start({ CHECK_WINDOWS: 'enforce', DEDUP_RETENTION: '1h' }));

@@ -19,7 +19,7 @@ for (const { name, workspace, entry } of [...DEPLOYABLES, DESK]) {
   });
 }
 
-test('the public root imports the deprecated aliases', async () => {
+test('a bundle of the root entry point of pubsub-guarantees includes the deprecated aliases', async () => {
   const root = sourceOf(await readWorkspaces(ROOT), ROOT, 'pubsub-guarantees')!;
   assert.notDeepEqual(await legacyFilesOf(relative(ROOT, root)), []);
 });

@@ -133,7 +133,7 @@ test('delay without a ledger and without payloads never loads Firestore', async 
   assertLoaded(await running.loaded(), ['google-gax'], [...FIRESTORE, 'ioredis', '@google-cloud/tasks']);
 });
 
-test('delay loads Firestore with the first message that has a schedule key, and not before', async (t) => {
+test('the delay function loads Firestore only when the first message with a scheduleKey arrives', async (t) => {
   const running = await run('delay');
   t.after(running.close);
   assert.equal((await running.post('/', push('plain', { delay: '3600' }))).status, 204);

@@ -55,7 +55,7 @@ const CASES = {
 };
 
 for (const [name, { path, headers }] of Object.entries(CASES)) {
-  test(`${name} rejects a request over MAX_BYTES_IN_FLIGHT unread, and accepts its retry`, async (t) => {
+  test(`${name} rejects a request that would exceed MAX_BYTES_IN_FLIGHT, and accepts it once there is capacity`, async (t) => {
     const held = await gate(servers.env['PUBSUB_EMULATOR_HOST'] ?? '');
     t.after(held.close);
     const running = await started({

@@ -20,7 +20,7 @@ async function deliver({ url }: Started, id: string): Promise<void> {
   assert.ok(ok, id);
 }
 
-test('a canary and its rollback share claims, but a function with another name does not', async (t) => {
+test("two revisions of a function deduplicate each other's messages, but a renamed function does not", async (t) => {
   const servers = await startServers();
   t.after(async () => servers.close());
   // The output folder is inside the repository, so that imports resolve to the locked versions.

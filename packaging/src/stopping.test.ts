@@ -76,7 +76,7 @@ const SLOW_SHUTDOWN = `--import=data:text/javascript,${encodeURIComponent(`
   process.once('SIGTERM', () => (globalThis.setTimeout = (run, ms, ...args) => start(run, ms * 6, ...args)));
 `)}`;
 
-describe('requests in flight at SIGTERM', () => {
+describe('a process finishes its requests in flight after SIGTERM', () => {
   const targets: readonly Target[] = ['dedup', 'delay', 'fifo', 'pipeline', 'republisher'];
   for (const target of targets) {
     test(`${target} finishes its requests in flight before it exits on SIGTERM`, async (t) => {
@@ -99,7 +99,9 @@ describe('requests in flight at SIGTERM', () => {
   }
 });
 
-describe('requests that cannot finish after SIGTERM', { concurrency: true }, () => {
+describe('a function releases the deliveries that it cannot finish after SIGTERM', {
+  concurrency: true,
+}, () => {
   for (const target of ['dedup', 'fifo', 'pipeline'] as const) {
     test(`${target} releases unfinished deliveries on SIGTERM, so another instance runs them at once`, async (t) => {
       const held = await gate(servers.env[PUBSUB] ?? '');
@@ -127,7 +129,7 @@ describe('requests that cannot finish after SIGTERM', { concurrency: true }, () 
   }
 });
 
-describe('an error outside of any request', () => {
+describe('a function exits after an unhandled error outside of a request', () => {
   /** Runs `bug` in an instance while a delivery is waiting for its publish. */
   async function during(t: TestContext, bug: string) {
     const held = await gate(servers.env[PUBSUB] ?? '');
@@ -153,7 +155,7 @@ describe('an error outside of any request', () => {
     assert.match(written, /"event":"unhandled_rejection".*"stack_trace":"Error: forgotten/);
   });
 
-  test('an unhandled rejection with an unprintable value also lets the deliveries finish', async (t) => {
+  test('a function finishes its deliveries after an unhandled rejection with an unprintable value', async (t) => {
     const { answer, code } = await during(t, 'Promise.reject(Object.create(null))');
     assert.deepEqual([(await answer).status, code], [204, 1]);
   });

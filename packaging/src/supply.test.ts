@@ -60,7 +60,7 @@ for (const { name } of DEPLOYABLES) {
     assert.equal(reached.size > 0.9 * bom.components.length, true);
   });
 
-  test(`${name}: the SBOM is reproducible`, async () => {
+  test(`${name}: packaging twice writes an identical software bill of materials`, async () => {
     const { sbom } = packed.get(name)!;
     const before = await readFile(sbom);
     const deployable = DEPLOYABLES.find((one) => one.name === name)!;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertImportsDeclared } from './declared-imports.ts';
 
-test('static and dynamic imports must be dependencies, peers or packed files', async (t) => {
+test('assertImportsDeclared rejects an import that is not a dependency, a peer or a packed file', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'declared-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const code = "import 'node:fs'; import './b.js'; import '@a/b/c'; export const load = () => import('pg');";

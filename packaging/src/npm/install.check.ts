@@ -62,7 +62,7 @@ const CASES: Readonly<Record<string, () => Promise<readonly string[][]>>> = {
     return Object.keys(paths).map((name) => documented('docs/first-project.md', name, paths));
   },
   'git-npm': async () => [documented('README.md', 'git+', { 'git+<URL>': await gitUrl() })],
-  // The emulator and its functions share the project's clients here.
+  // In this case, the emulator and its functions use the Google clients that the project installed.
   'git-oldest': async () => [['install', '--allow-git=root', ...toSpecs(OLDEST), await gitUrl()]],
   'git-pnpm': async () => [documented('docs/first-project.md', 'git+', { 'git+<URL>': await gitUrl() })],
 };
@@ -176,7 +176,7 @@ async function checkGuarantees(t: TestContext, project: string): Promise<void> {
   assert.equal(existsSync(envFile), false, 'dev deletes its variables when it stops');
 }
 
-/** Compares with the steps of `npm run package` in this repository. */
+/** Checks that the installed `package` command writes the same files as `npm run package` in this repository. */
 async function checkPackage(project: string): Promise<void> {
   await run(project, 'npm', [...COMMAND, 'package', '--out', 'infra', '--postgres', '--sagas', 'sagas.mts']);
   const expected = join(project, 'expected');
@@ -198,7 +198,9 @@ async function checkPackage(project: string): Promise<void> {
 
 const { positionals } = parseArgs({ allowPositionals: true });
 
-suite('installation in an empty folder', { concurrency: 2 }, () => {
+suite('the toolkit installs in an empty folder, and its init, dev and package commands work', {
+  concurrency: 2,
+}, () => {
   for (const name of positionals.length > 0 ? positionals : Object.keys(CASES)) {
     test(name, async (t) => {
       const commands =

@@ -225,7 +225,7 @@ test("an uncaught ConfigError prints its message once, with only the caller's st
   });
 });
 
-test('the manual’s first handler charges once against the packed local stack', async (t) => {
+test('the first example in docs/library.md, run with the tarballs, handles a duplicate message once', async (t) => {
   if (!needsProject(t)) return;
   await writeFile(join(project, 'subscriber.ts'), await firstHandler());
   const seed = join(project, 'seed.json');

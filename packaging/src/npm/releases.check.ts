@@ -87,8 +87,10 @@ for (const release of readdirSync(RELEASES).filter((name) => /^[0-9a-f]+$/.test(
   const [, subscriber] = /```ts\n(.*?)```/s.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!;
   writeFileSync(join(folder, 'subscriber.ts'), subscriber!);
 
-  suite(`programs written for ${release}`, { concurrency: 3 }, () => {
-    test('the examples and the README subscriber type-check', async () => {
+  suite(`programs written for release ${release} still work with the current packages`, {
+    concurrency: 3,
+  }, () => {
+    test("an earlier release's examples and README subscriber type-check against the current packages", async () => {
       const compilerOptions = { noEmit: true, composite: false, declaration: false, customConditions: [] };
       const config = { extends: join(ROOT, 'tsconfig.base.json'), compilerOptions };
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));

@@ -63,7 +63,7 @@ async function configureEmulators(folder: string): Promise<Readonly<{ pubsub: st
 }
 
 for (const admin of [13, 14]) {
-  test(`the Firebase recipe with firebase-admin ${admin}`, async (t) => {
+  test(`the Firebase example builds and runs on the Firebase emulators with firebase-admin ${admin}`, async (t) => {
     if (!(await (installed ??= installTools(t)))) return t.skip('no package registry');
     const folder = await createProject(admin);
 
@@ -108,7 +108,7 @@ for (const admin of [13, 14]) {
       assert.ok(Date.parse(entry?.get('time')) > 0);
     });
 
-    await t.test('a duplicate message is handled once', async () => {
+    await t.test('the Firebase function handles two messages with the same dedupId only once', async () => {
       for (const _publish of ['first', 'duplicate']) {
         await call('book', 'orders', { account: 'a', cents: 100 }, { dedupId: 'order-1' });
         assert.equal(await read('a', 'cents'), 100, output());
@@ -116,18 +116,23 @@ for (const admin of [13, 14]) {
       assert.doesNotMatch(output(), /failed on message/);
     });
 
-    await t.test('a failing handler is reported as a failure, and its retry runs', async () => {
-      const order = [{ account: 'b', cents: 5 }, { dedupId: 'order-2' }] as const;
-      await call('book', 'orders', ...order);
-      await waitFor(() => /functions: .*book failed on message.*retry: true/s.test(output()));
-      await waitFor(() => output().includes('Your function was killed because it raised an unhandled error'));
-      // The emulator never redelivers.
-      await firestore.doc('accounts/b').create({ cents: 0 });
-      await call('book', 'orders', ...order);
-      assert.equal(await read('b', 'cents'), 5, output());
-    });
+    await t.test(
+      'a Firebase function fails if its handler throws, and handles the message when it is sent again',
+      async () => {
+        const order = [{ account: 'b', cents: 5 }, { dedupId: 'order-2' }] as const;
+        await call('book', 'orders', ...order);
+        await waitFor(() => /functions: .*book failed on message.*retry: true/s.test(output()));
+        await waitFor(() =>
+          output().includes('Your function was killed because it raised an unhandled error'),
+        );
+        // The emulator never redelivers.
+        await firestore.doc('accounts/b').create({ cents: 0 });
+        await call('book', 'orders', ...order);
+        assert.equal(await read('b', 'cents'), 5, output());
+      },
+    );
 
-    await t.test('the scheduled sweep runs a held message that failed', async () => {
+    await t.test('the scheduled sweep retries an ordered message whose handler failed', async () => {
       await call('ledger', 'entries', { account: 'c', entry: 'second' }, { sequenceKey: 'k', sequence: '2' });
       await call('ledger', 'entries', { account: 'a', entry: 'first' }, { sequenceKey: 'k', sequence: '1' });
       assert.deepEqual(await read('a', 'entries'), ['first'], output());

@@ -16,7 +16,7 @@ test('the library installs and type-checks with the oldest supported clients', a
   await run(folder, process.execPath, [TSC]);
 });
 
-test('the client of firebase-admin 13 works beside a second copy of Firestore', async (t) => {
+test('the library accepts the Firestore client of firebase-admin 13 if another version is also installed', async (t) => {
   const packages = ['firebase-admin@13.10.0', '@google-cloud/firestore@9.4.1'];
   const folder = await installProject(t, 'old-clients', { packages });
   if (folder === undefined) return;

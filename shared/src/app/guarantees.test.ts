@@ -101,7 +101,7 @@ test('a subscribers option with deadLetterTopic replaces the declared subscriber
   assert.match(log.lines[0]?.message ?? '', /subscribers\.billing replaces/);
 });
 
-test('the later option requires a private return topic', () => {
+test('readSettings rejects a subscriber with later: true that has no return topic of its own', () => {
   const shared = { ...VARIABLE.subscribers.billing, returnTopic: 'orders' };
   for (const billing of [shared, { deadLetterTopic: 'dead', later: true }]) {
     assert.throws(() => read(VARIABLE, { subscribers: { billing } }), /without a private return topic/);
@@ -145,7 +145,7 @@ test('subscribe rejects an unknown name and suggests the closest declared name',
   );
 });
 
-test('the later option rejects a database, project or prefix that the republisher does not read', (t) => {
+test('subscribe rejects a subscriber with delays if the republisher reads another Firestore location', (t) => {
   const others: readonly GuaranteesOptions[] = [
     { firestore: new Firestore({ projectId: 'shop' }) },
     { firestore: new Firestore({ projectId: 'other', databaseId: 'pubsub-guarantees' }) },
