@@ -98,7 +98,7 @@ const withLatest = (key: string, version: string) => (clock: VirtualClock) => ({
   latest: latest(memoryLatest({ clock }), { key, version, clock }),
 });
 
-test('debounce with latest keeps the highest version, regardless of publish time', async () => {
+test('debounce combined with the latest middleware keeps the highest version, regardless of publish time', async () => {
   const { arrive, endBurst, started } = setUp({ stages: withLatest('attribute:key', 'attribute:v') });
   for (const v of ['2', '1']) await arrive(`v${v}`, { v });
   await endBurst();
@@ -173,7 +173,7 @@ test('a newer debounced message waits for the running handler, and an older mess
   assert.deepEqual(outcomes.at(-1), ack('stale'));
 });
 
-test('the retry of a debounced message is stale if a newer message of its key has run', async () => {
+test('the retry of a debounced message is dropped as stale if a newer message with its key was handled', async () => {
   const handle = async ({ data }: Message) =>
     data.toString() === 'old' ? retry(new Error('busy'), '1m') : ack();
   const { arrive, endBurst, takeReturns, comeBack, started } = setUp({ handle });
@@ -219,7 +219,7 @@ test('debounce accepts a lower sequence number if the stream has restarted', asy
   assert.deepEqual(started, ['7', '1']);
 });
 
-test('debounce keeps the sequence attributes if a selector reads them', async () => {
+test('debounce keeps the sequence attributes if the key or version option reads them', async () => {
   const key = 'attribute:sequenceKey';
   const { arrive, endBurst, started } = setUp({ key, stages: withLatest(key, 'attribute:sequence') });
   for (const sequence of [2, 1]) await arrive(String(sequence), numbered(sequence));
@@ -264,7 +264,7 @@ test('a message on the return subscription that still has a delay is dead-letter
   assert.deepEqual([outcome.kind, started], ['deadLetter', []]);
 });
 
-test('a retried schedule without a delay gets its first publish time as deliveredAfter', async () => {
+test('a retried message with a scheduleKey and no delay gets its first publish time as deliveredAfter', async () => {
   const { clock, queue, publisher, ledger, takeReturns } = setUp();
   const later = delay(queue, { clock, topic: RETURN_TOPIC, ledger });
   const handler = guarded(forward('out'), { publisher, deadLetterTopic: 'dead', later });

@@ -48,7 +48,7 @@ test("inspect returns an instance's state, data, steps and history", async () =>
   assert.equal(await sagas.inspect('order', 'other'), undefined);
 });
 
-test('a retry that is repeated with the same call ID is applied once and returns the same result', async () => {
+test('sagas.retry applies a repeated call ID only once and returns the same result', async () => {
   const { play, sagas, during } = orders();
   play.start(order, 'i');
   await play.deliver('start');
@@ -61,7 +61,7 @@ test('a retry that is repeated with the same call ID is applied once and returns
   assert.deepEqual(play.waiting(), ['do credit #1', 'do credit #2']);
 });
 
-test('a call that times out rejects with SAGA_NO_ANSWER and can be repeated with its call ID', async () => {
+test('an unanswered sagas.cancel rejects with SAGA_NO_ANSWER and can be repeated with its call ID', async () => {
   const { play, sagas, ground } = orders();
   play.start(order, 'i');
   await play.deliver('start');

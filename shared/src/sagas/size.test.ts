@@ -49,7 +49,7 @@ for (const [name, data] of [
   });
 }
 
-test('a reply that exceeds the size limit fails, and the saga can still be cancelled', () => {
+test("a step reply that would exceed the saga's size limit fails, and the saga can still be cancelled", () => {
   const play = driver(order, text(460_000));
   play.start();
   assert.equal(play.reply('a', 'done', 'do', JSON.stringify(text(430_000))).answer, 'moved');
@@ -69,7 +69,7 @@ test("a saga completes even if the pivot's reply is too large to store", () => {
   assertFits(play.instance());
 });
 
-test('very long settle reasons in the history do not block a later cancel', () => {
+test('a saga can still be cancelled after settle calls with very long reasons', () => {
   const play = driver(order, text(460_000));
   play.start();
   for (const id of ['1', '2', '3']) {
@@ -80,7 +80,7 @@ test('very long settle reasons in the history do not block a later cancel', () =
   assert.equal(play.on({ kind: 'cancel', id: '4' }).answer, 'cancelling');
 });
 
-test('an oversized instance that an older release parked at its start can be cancelled', () => {
+test('a saga that an older release parked because it was too large can be cancelled', () => {
   const small = driver(order);
   small.start();
   const stored: Instance = {

@@ -26,7 +26,7 @@ async function late(count: number) {
   return { clock, publisher, sweep, context: contextFor(clock, { consumer: 'order-sagas' }) };
 }
 
-test('the sweep publishes one sweep tick for each instance whose timer is overdue', async () => {
+test('the saga sweep publishes one replacement timer message for each instance whose timer is overdue', async () => {
   const { publisher, sweep, context } = await late(250);
   assert.deepEqual(await sweep(context), { due: 250, done: 250, failed: 0, isWhole: true });
   const ids = publisher.published.map(({ attributes }) => attributes['sagaId']);
@@ -37,7 +37,7 @@ test('the sweep publishes one sweep tick for each instance whose timer is overdu
   }
 });
 
-test('the sweep publishes eight ticks concurrently even if the store has one shard', async () => {
+test('the saga sweep publishes eight timer messages concurrently even if the store has one shard', async () => {
   const { clock, context } = await late(0);
   const items = Array.from({ length: 80 }, (_, id) => ({
     ref: { consumer: 'c', saga: 's', id: `${id}` },
@@ -50,7 +50,7 @@ test('the sweep publishes eight ticks concurrently even if the store has one sha
   assert.deepEqual([done, clock.now() - began], [80, 400]);
 });
 
-test('S7: each sweep gives its tick a new dedupId, because the previous tick may be lost', async () => {
+test('S7: each sweep gives its timer message a new dedupId, because the previous message may be lost', async () => {
   const { publisher, sweep, context } = await late(1);
   await sweep(context);
   await sweep(context);

@@ -37,7 +37,7 @@ function counted(
 
 const inTurn = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
-test('B13: 20 concurrent calls of next get the numbers 1 to 20 with only two store calls', async () => {
+test('B13: 20 concurrent calls to sequencer.next get the numbers 1 to 20 with only two store calls', async () => {
   const counters = counted();
   const { next } = sequencer(counters);
   const all = await Promise.all(inTurn(20).map(() => next('k1')));
@@ -73,7 +73,7 @@ test('B14: contention rejects each waiting call with SEQUENCE_CONTENTION and use
   assert.equal((await next('k')).number, 1);
 });
 
-test('next rejects with STORE_UNAVAILABLE after maxAttempts failed store calls', async () => {
+test('sequencer.next rejects with STORE_UNAVAILABLE after maxAttempts failed store calls', async () => {
   const counters = counted(['refused']);
   await assert.rejects(sequencer(counters, { maxAttempts: 4 }).next('k'), { code: 'STORE_UNAVAILABLE' });
   assert.equal(counters.calls.length, 4);
@@ -195,7 +195,7 @@ test('B50: an empty message or a Map of attributes is rejected before a number i
   assert.equal(counters.calls.length, 0);
 });
 
-test('contention after an attempt with an unknown result is reported as STORE_UNAVAILABLE', async () => {
+test('sequencer.next rejects with STORE_UNAVAILABLE if contention follows a call with an unknown result', async () => {
   const errors = [
     new TransientError('STORE_UNAVAILABLE', 'lost'),
     new TransientError('SEQUENCE_CONTENTION', 'busy'),

@@ -98,7 +98,7 @@ async function offloaded() {
   return { payloads, one, options, ready };
 }
 
-test('equal content gets a separate payload for each key, attempt and generation', async () => {
+test('offload stores identical messages separately if their key, attempt or generation differs', async () => {
   const { one, options, ready } = await offloaded();
   const ids = [ready.payload?.id];
   for (const change of [{ key: 'l' }, { attempt: 1 }, { entry: { id: 'e', generation: 'g' } }]) {
@@ -107,7 +107,7 @@ test('equal content gets a separate payload for each key, attempt and generation
   assert.equal(new Set(ids).size, 4);
 });
 
-test('a later hop reuses the payload without a second put', async () => {
+test('a follow-up task of a long delay reuses the stored payload instead of storing it again', async () => {
   const { payloads, one, options, ready } = await offloaded();
   const calls = payloads.calls();
   const hop = { ...decodeDelayed((await encodeTask(ready, options)).body), hop: 1 };

@@ -29,13 +29,13 @@ function queueOf(answers: readonly (Error | 'ok' | 'hangs')[], options: Partial<
 const pauses = (calls: readonly { atMs: number }[]): readonly number[] =>
   calls.slice(1).map(({ atMs }, n) => atMs - (calls[n]?.atMs ?? 0));
 
-test('create retries RESOURCE_EXHAUSTED and UNAVAILABLE with backoff until the task is created', async () => {
+test('queue.create retries RESOURCE_EXHAUSTED and UNAVAILABLE with backoff until the task is created', async () => {
   const { clock, calls, queue } = queueOf([code(8), code(14), code(8), 'ok']);
   assert.equal(await clock.until(queue.create(TASK)), 'created');
   assert.deepEqual(pauses(calls), [200, 400, 800]);
 });
 
-test('B21: create returns "exists" if a retry after a lost reply finds the task', async () => {
+test('B21: queue.create returns "exists" if a retry after a lost reply finds the task', async () => {
   const { clock, queue } = queueOf([code(14), code(6)]);
   assert.equal(await clock.until(queue.create(TASK)), 'exists');
 });
@@ -46,7 +46,7 @@ test('the retry backoff doubles up to five seconds, and jitter can halve it', as
   assert.deepEqual(pauses(calls).slice(0, 7), [100, 200, 400, 800, 1_600, 2_500, 2_500]);
 });
 
-test('create stops retrying after 20 s and rejects with the last error', async () => {
+test('queue.create stops retrying after 20 s and rejects with the last error', async () => {
   const { clock, calls, queue } = queueOf([code(8), code(14)]);
   await assert.rejects(clock.until(queue.create(TASK)), (error) => {
     assert.ok(error instanceof TransientError);
@@ -57,7 +57,7 @@ test('create stops retrying after 20 s and rejects with the last error', async (
   assert.ok((calls.at(-1)?.atMs ?? 0) > 14_000);
 });
 
-test("create rejects before the delivery's deadline, even if a call hangs", async () => {
+test("queue.create rejects before the delivery's deadline, even if a Cloud Tasks call hangs", async () => {
   for (const answers of [[code(14)], [code(14), code(14), 'hangs'], ['hangs']] as const) {
     const { clock, calls, queue } = queueOf(answers);
     await assert.rejects(clock.until(queue.create(TASK, { deadline: 5_000 })), TransientError);
@@ -66,13 +66,13 @@ test("create rejects before the delivery's deadline, even if a call hangs", asyn
   }
 });
 
-test('create makes a single 500 ms call if the deadline is very close', async () => {
+test('queue.create makes one call with a 500 ms timeout if the deadline is only 200 ms away', async () => {
   const { clock, calls, queue } = queueOf([code(14), 'ok']);
   await assert.rejects(clock.until(queue.create(TASK, { deadline: 200 })), TransientError);
   assert.deepEqual(calls, [{ atMs: 0, timeout: 500 }]);
 });
 
-test('create stops retrying as soon as its signal is aborted', async () => {
+test('queue.create stops retrying as soon as its signal is aborted', async () => {
   const { clock, calls, queue } = queueOf([code(14)]);
   const over = new AbortController();
   const failed = assert.rejects(queue.create(TASK, { signal: over.signal }), TransientError);
@@ -84,7 +84,7 @@ test('create stops retrying as soon as its signal is aborted', async () => {
   assert.equal(calls.length, 1);
 });
 
-test('create does not retry other status codes or a call that timed out', async () => {
+test('queue.create does not retry a timeout, or any status except RESOURCE_EXHAUSTED and UNAVAILABLE', async () => {
   for (const [value, kind] of [
     [3, PermanentError],
     [4, TransientError],

@@ -41,7 +41,7 @@ test('severalQueues distributes tasks evenly', async () => {
   }
 });
 
-test("adding a queue moves only that queue's share of the tasks", async () => {
+test('adding a fourth queue moves about a quarter of the tasks, all of them to the new queue', async () => {
   const before = await choices([1, 2, 3], 2_000);
   const after = await choices([1, 2, 3, 4], 2_000);
   const moved = after.filter((id, n) => id !== before[n]);

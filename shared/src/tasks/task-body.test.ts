@@ -127,7 +127,7 @@ test('B39: an invalid ledger entry or payload reference is rejected with UNREADA
   }
 });
 
-test('deliveryOf ignores the hop and due time, but differs by key, topic, attempt and generation', () => {
+test('payloadOwnerOf ignores the hop and due time, but differs by key, topic, attempt and generation', () => {
   const delivery = payloadOwnerOf(delayed);
   assert.equal(payloadOwnerOf({ ...delayed, hop: 9, dueTimeMs: 1, scheduleTimeMs: 2 }), delivery);
   const others = [
@@ -184,7 +184,7 @@ function headerText(body: Buffer): string {
   return body.toString('utf8', 5, 5 + body.readUInt32BE(1));
 }
 
-test('a header with `instantMs` is read, and its next hop is written with `dueTimeMs`', () => {
+test('a task header with the legacy field `instantMs` is decoded and encoded again with `dueTimeMs`', () => {
   const current = encodeDelayed(delayed);
   // Both names have nine characters, so the header keeps its length.
   const old = Buffer.from(current.toString('latin1').replace('"dueTimeMs"', '"instantMs"'), 'latin1');

@@ -5,7 +5,7 @@ import { agreedTime, MAX_HOP_MS, nextStep, MAX_EARLY_WAIT_MS, scheduleTimeFor } 
 const dueTimeMs = Date.UTC(2030, 0, 1);
 const DAY_MS = 86_400_000;
 
-test('L9 (a): agreedTime is the earlier of the local time and the latest real publish time', () => {
+test('L9 (a): agreedTime returns the earlier of the local time and the latest Pub/Sub publish time', () => {
   let ownMs = dueTimeMs;
   const time = agreedTime({ now: () => ownMs });
   assert.equal(time.nowMs(), undefined);
@@ -20,7 +20,7 @@ test('L9 (a): agreedTime is the earlier of the local time and the latest real pu
   assert.equal(time.nowMs(), dueTimeMs - DAY_MS, 'nor does Pub/Sub’s');
 });
 
-test('L9 (b): an intermediate hop near or after the due time schedules the final task and never publishes', () => {
+test('L9 (b): an intermediate task of a long delay never publishes, even after the due time', () => {
   for (const untilDueMs of [22_000, 5_000, 2_000, 1, 0, -1, -29_999, -30_000, -DAY_MS]) {
     const nowMs = dueTimeMs - untilDueMs;
     const step = nextStep({
@@ -34,7 +34,7 @@ test('L9 (b): an intermediate hop near or after the due time schedules the final
   }
 });
 
-test('a final task publishes at its due time, and waits if it is up to 5 s early', () => {
+test('the last task of a delay publishes at its due time, and waits if it is up to 5 s early', () => {
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs }), { kind: 'publish' });
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - 1 }), { kind: 'wait', milliseconds: 1 });
@@ -44,7 +44,7 @@ test('a final task publishes at its due time, and waits if it is up to 5 s early
   });
 });
 
-test('a final task that is more than 5 s early waits 5 s and is then rescheduled', () => {
+test('the last task of a delay waits 5 s and is rescheduled if it is more than 5 s early', () => {
   const final = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs };
   assert.deepEqual(nextStep({ ...final, nowMs: dueTimeMs - MAX_EARLY_WAIT_MS - 1 }), {
     kind: 'reschedule',
@@ -56,14 +56,14 @@ test('a final task that is more than 5 s early waits 5 s and is then rescheduled
   });
 });
 
-test('a retried final task publishes although its schedule time header is after the due time', () => {
+test('the last task of a delay publishes on a retry, when its schedule time header is after the due time', () => {
   const late = dueTimeMs + 90_000;
   assert.deepEqual(nextStep({ dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: late, nowMs: late }), {
     kind: 'publish',
   });
 });
 
-test('a final task that the queue dispatched early is rescheduled, regardless of the local clock', () => {
+test('the last task of a delay is rescheduled if the queue ran it early, regardless of the local clock', () => {
   const forced = { dueTimeMs, scheduleTimeMs: dueTimeMs, etaMs: dueTimeMs - 20_000 };
   assert.deepEqual(nextStep({ ...forced, nowMs: dueTimeMs }), {
     kind: 'reschedule',
@@ -81,7 +81,7 @@ test('a final task that the queue dispatched early is rescheduled, regardless of
   }
 });
 
-test('a final task publishes if its schedule time header is truncated to seconds or missing', () => {
+test('the last task of a delay publishes if its schedule time header is truncated to seconds or missing', () => {
   const odd = dueTimeMs + 999;
   assert.deepEqual(nextStep({ dueTimeMs: odd, scheduleTimeMs: odd, etaMs: dueTimeMs, nowMs: odd }), {
     kind: 'publish',
@@ -89,7 +89,7 @@ test('a final task publishes if its schedule time header is truncated to seconds
   assert.deepEqual(nextStep({ dueTimeMs: odd, scheduleTimeMs: odd, nowMs: odd }), { kind: 'publish' });
 });
 
-test('B22: a hop lasts at most 29.5 days, half a day less than the Cloud Tasks limit', () => {
+test('B22: a task is scheduled at most 29.5 days ahead, half a day less than the Cloud Tasks limit', () => {
   assert.equal(MAX_HOP_MS, 29.5 * DAY_MS);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS), dueTimeMs);
   assert.equal(scheduleTimeFor(dueTimeMs, dueTimeMs - 29.5 * DAY_MS - 1), dueTimeMs - 1);

@@ -26,7 +26,7 @@ export type CommutesOptions<Tx> = Readonly<{
 
 type Call = Readonly<{ action: 'do' | 'undo'; saga: number }>;
 
-/** Two sagas have 19 orders, three 271, four 7,365. */
+/** The number of call orders grows quickly: 19 for two sagas, 271 for three and 7,365 for four. */
 const MAX_BODIES = 3;
 
 /**

@@ -24,7 +24,7 @@ export type Fault =
 
 export type NetworkFault = Exclude<Fault, { kind: 'crash' }>;
 
-/** Creates the error for a failed request. `description` is a short description. */
+/** Creates the error for a failed request from a short description of the failure. */
 export type FailureErrorFactory = (description: string) => Error;
 
 /** Runs one request with its fault. If the fault is `undefined`, the request runs immediately. */
@@ -70,7 +70,7 @@ export function cycleFaults<One>(faults: readonly One[]): () => One | undefined 
   return () => faults[(calls += 1) % faults.length];
 }
 
-/** Faults at named calls: `{ 'commit 2': fault }` is the second call whose name is `commit`. */
+/** Assigns faults to calls by name and count. `{ 'commit 2': fault }` affects the second call named `commit`. */
 export function faultsByCall<One>(faults: Readonly<Record<string, One>>): (name: string) => One | undefined {
   const calls = new Map<string, number>();
   return (name) => {
@@ -80,7 +80,7 @@ export function faultsByCall<One>(faults: Readonly<Record<string, One>>): (name:
   };
 }
 
-/** Draws one fault, each with the same probability. */
+/** Picks a random fault. All listed faults are equally likely. */
 export function randomFault(random: Random): Fault {
   return random.pick<Fault>([
     { kind: 'refused' },

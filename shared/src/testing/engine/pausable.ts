@@ -28,7 +28,7 @@ export function pausable(clock: Clock): PausableClock {
     },
     resume: () => {
       isPaused = false;
-      // The process may die in one of these timers; the others then stay late.
+      // A timer callback may crash the process, which pauses the clock again. The remaining timers must not fire then.
       for (const fire of overdueTimers) if (!isPaused && overdueTimers.delete(fire)) fire();
     },
   };

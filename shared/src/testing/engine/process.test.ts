@@ -104,7 +104,7 @@ test('a second pause replaces the first, and a timer cancelled during the pause 
   assert.deepEqual(heard, ['timer']);
 });
 
-test("the plan's `dies` crashes a process before or after a request, and `died` is called once", async () => {
+test('a simulated process crashes before or after the planned request, and reports its death once', async () => {
   for (const [place, requests] of [
     ['before write', []],
     ['after write', ['write']],
@@ -125,7 +125,7 @@ test("the plan's `dies` crashes a process before or after a request, and `died` 
   }
 });
 
-test('pass returns false at a planned crash point, and awake waits until a pause ends', async () => {
+test('process.pass returns false at a planned crash point, and process.awake waits until a pause ends', async () => {
   const { clock, process } = started({ dies: (request) => request === 'abyss' });
   const heard: string[] = [];
   assert.equal(process.pass('bridge', 'before'), true);

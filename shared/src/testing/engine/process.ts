@@ -15,25 +15,29 @@ export type When = 'before' | 'after';
 export type Plan<Request extends string = string> = Readonly<{
   /** Returns the fault for a request. It is called once per request. Default: no fault. */
   faultOf?(request: Request): Fault | undefined;
-  /** Whether the process dies here: asked before each request, and after each that was applied and answered. */
+  /**
+   * Returns whether the process dies at this point. It is called before each request and after each successful request.
+   */
   dies?(request: Request, when: When): boolean;
   /** Called once when the process dies, for example to start a replacement. */
   died?(): void;
-  /** The error of a request that was refused, or of which the reply was lost. */
+  /** Creates the error for a request that was rejected or whose reply was lost. */
   lost(request: Request, description: string): Error;
 }>;
 
 export type Process<Request extends string = string> = Readonly<{
   /** The process's clock. Its timers wait during a pause and are dropped when the process dies. */
   clock: Clock;
-  /** One request, which goes wrong as planned. Never settles when the process dies before the answer reaches it. */
+  /**
+   * Sends one request with its planned fault. The promise never settles if the process dies before the reply arrives.
+   */
   call<Value>(request: Request, apply: () => Promise<Value>): Promise<Value>;
   /** A crash point that is not a request, for example inside a transaction. Returns whether the process survives. */
   pass(request: Request, when: When): boolean;
-  /** Resolves while the process runs: when its pause is over, never once it is dead. */
+  /** Resolves as soon as the process is not paused. It never resolves if the process is dead. */
   awake(): Promise<void>;
   alive(): boolean;
-  /** Dies between two awaits. */
+  /** Kills the process. Its code stops at the next await. */
   crash(): void;
   /** Pauses the process for this many milliseconds, replacing any current pause. It has no effect on a dead process. */
   pause(milliseconds: number): void;
@@ -43,7 +47,7 @@ export function startProcess<Request extends string = string>(
   clock: Clock,
   plan: Plan<Request>,
 ): Process<Request> {
-  /** A promise that every await of the process also waits for. */
+  /** Set while the process is paused or dead. Requests and replies wait for this promise. */
   let paused: Promise<void> | undefined;
   let isAlive = true;
   const processClock = pausable(clock);
@@ -97,7 +101,7 @@ export function startProcess<Request extends string = string>(
       clock.after(milliseconds, () => {
         if (paused === promise) paused = undefined;
         resolve();
-        // Answers that came meanwhile are delivered before timers that were due.
+        // Replies that arrived during the pause are delivered before overdue timers fire.
         clock.after(0, () => {
           if (paused === undefined) processClock.resume();
         });

@@ -1,6 +1,6 @@
 /** A small seeded random number generator (mulberry32), so that one seed reproduces a whole fault schedule. */
 export type Random = Readonly<{
-  /** True with this probability. */
+  /** Returns true with the given probability. */
   chance(probability: number): boolean;
   /** Returns an integer from 0 to `limit - 1`. */
   upTo(limit: number): number;

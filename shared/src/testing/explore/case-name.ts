@@ -17,7 +17,7 @@ export const FAULT_KINDS = [
   'lost-reply',
   /** The call fails without being applied. */
   'error',
-  /** A second delivery, or pass, starts at this step, in another process. */
+  /** A second delivery or relay pass starts at this step, in another process. */
   'duplicate',
   /** The message is redelivered after its delivery has finished. */
   'again',

@@ -18,13 +18,15 @@ import { DELIVERY, type Activity, type World } from './world.ts';
  */
 export type Deliver = (message: Message, settleNow: (outcome: Outcome) => void) => Promise<Outcome>;
 
-/** A process with what it runs. */
+/** A simulated process and its delivery function. */
 export type RunningProcess = Readonly<{ machine: Machine; deliver: Deliver }>;
 
 export type Subscription = Readonly<{
-  /** A message that is delivered until it is acknowledged. `index` is its place among those that came in. */
+  /**
+   * Adds a message, which is delivered until it is acknowledged. `index` is its position among the incoming messages.
+   */
   receive(message: Message, index: number, afterMs: number): void;
-  /** Whether every message is acknowledged, and every further delivery of it is over. */
+  /** Returns whether all messages are acknowledged and all duplicate deliveries have finished. */
   isEmpty(): boolean;
 }>;
 
@@ -128,7 +130,7 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
       if (result === 'answered') await sleep(clock, pauseAfter(attempts, BACKOFF));
     }
   };
-  /** One further delivery: Pub/Sub delivers at least once. */
+  /** Delivers the message one extra time, because Pub/Sub delivers at least once. */
   const deliverDuplicate = async (
     message: Message,
     index: number,
@@ -162,6 +164,6 @@ export function subscription({ world, observed, pick, canOvertake }: Subscriptio
   };
 }
 
-/** An error that is not the toolkit's may be a bug in the handler, and its name alone would not say which. */
+/** An error from outside the toolkit may be a bug in the handler, so its message is included as well as its name. */
 const reasonOf = (error: unknown): string =>
   error instanceof TransientError ? error.code : `${codeOf(error)}: ${textOf(error)}`;
