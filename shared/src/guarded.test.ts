@@ -99,7 +99,7 @@ test('guarded applies middleware in a fixed order, regardless of the order of th
   assert.deepEqual(steps, ['once', 'handler'], 'a sweep of inOrder runs the stages inside it');
 });
 
-test('with inOrder, the inner handler returns a dead letter without publishing it', async () => {
+test('with inOrder, the inner handler of guarded returns a deadLetter outcome but publishes nothing', async () => {
   const given = options({ once: once(), inOrder: (next) => next });
   const handler = guarded(async () => Promise.reject(new PermanentError('BAD', 'never')), given);
   assert.deepEqual((await handler.inner(message('x'), context)).kind, 'deadLetter');
@@ -146,7 +146,7 @@ for (const [library, schema] of Object.entries(SCHEMAS)) {
   });
 }
 
-test('the handler receives the transformed output of its schema, with the output type', async () => {
+test("guarded passes the handler the body as transformed by its schema, with the schema's output type", async () => {
   const amount = z.object({ amount: z.string().transform(Number) });
   let total = 0;
   const handler = guarded(

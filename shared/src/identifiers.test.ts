@@ -122,7 +122,7 @@ test('a DEBUG log line contains the full dedupId', async () => {
   assert.ok(lines.some(({ severity, text }) => severity === 'DEBUG' && text.includes(SECRET)));
 });
 
-test('identifierHash is a SHA-256 prefix, and jsonLog does not hash a hash again', () => {
+test('identifierHash returns a SHA-256 prefix, and jsonLog leaves an already hashed identifier unchanged', () => {
   const shell = createHash('sha256').update(SECRET, 'utf8').digest('hex').slice(0, 12);
   assert.equal(HASH, `#${shell}`);
   const written: string[] = [];

@@ -57,7 +57,7 @@ test('readCreatedDocument supports subcollections, named databases and non-ASCII
   });
 });
 
-test('readCreatedDocument rejects any other event and states the expected value', () => {
+test('readCreatedDocument throws EVENT_REFUSED for a wrong event type, content type or document name', () => {
   const wrong: readonly (readonly [DocumentEvent, RegExp])[] = [
     [eventOf(bodyOf(NAME), {}), /^Header ce-type is missing\. Expected: google\.cloud\.firestore/],
     [

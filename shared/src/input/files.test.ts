@@ -42,7 +42,7 @@ test('parseYamlOrJson keeps YAML keys as written, and supports merge keys and fl
   assert.deepEqual(read('{ url: http://127.0.0.1/ }'), { url: 'http://127.0.0.1/' });
 });
 
-test('parseYamlOrJson accepts any number of aliases whose expansion is within the limits', () => {
+test('parseYamlOrJson accepts hundreds of YAML aliases if the expanded document is within the size limits', () => {
   const entries = Array.from({ length: 300 }, (_, n) => `s${n}: { <<: *b, n: ${n} }`);
   const value = read(['a: &a { x: 1 }', 'b: &b { <<: *a, y: 2 }', ...entries].join('\n'));
   assert.deepEqual(Reflect.get(value as object, 's299'), { x: 1, y: 2, n: 299 });
@@ -101,7 +101,7 @@ for (const [cause, content, message, name] of REJECTED) {
   });
 }
 
-test('lineOf returns the line of a path, or of its nearest ancestor', () => {
+test('lineOf returns the line number of a path in a document, or of its nearest existing ancestor', () => {
   for (const text of ['# c\na:\n  - 1\n  - b: 2', '{\n"a": [\n1,\n{"b": 2}]}']) {
     const { lineOf } = parseYamlOrJson(text, 'f');
     assert.deepEqual([['a'], ['a', 0], ['a', 1, 'b'], ['a', 7]].map(lineOf), [2, 3, 4, 2]);

@@ -19,7 +19,9 @@ test('bash parses each shellWord result back to the original value', { skip }, (
   assert.deepEqual(pasted(values.map(shellWord).join(' ')), values);
 });
 
-test('a printed Desk command preserves its key, or explains that no shell can pass the key', { skip }, () => {
+test('a printed Desk command quotes a stream key for the shell, or explains why the key cannot be passed', {
+  skip,
+}, () => {
   const command = (key: string): string => commandOf({ action: 'streams skip', input: { keys: key } });
   assert.deepEqual(pasted(command('-order-7\n')).slice(-2), ['--', '-order-7\n']);
   assert.equal(fitsShellWord('a\0b'), false);

@@ -37,7 +37,7 @@ test('a cron time that daylight saving repeats fires only at its first occurrenc
   assert.deepEqual(warsaw('30 1-4 * * *', '2030-10-26T12:00Z', 4), listed);
 });
 
-test('a cron interval follows elapsed time through skipped and repeated hours', () => {
+test('an interval such as */30 skips the missing daylight saving hour and fires in both repeated hours', () => {
   const gap = ['2030-03-31T00:30', '2030-03-31T01:00', '2030-03-31T01:30', '2030-03-31T02:00'];
   assert.deepEqual(warsaw('*/30 * * * *', '2030-03-31T00:20Z', 4), gap);
   const repeated = ['2030-10-27T00:00', '2030-10-27T00:30', '2030-10-27T01:00', '2030-10-27T01:30'];
@@ -58,7 +58,7 @@ test('the first field of a six-field cron expression is seconds', () => {
   assert.deepEqual([after(0), after(20_000), after(20_001)], [20_000, 40_000, 40_000]);
 });
 
-test('cronTimes rejects an invalid expression, one that never fires, and an unknown time zone', () => {
+test('cronTimes rejects an invalid expression, an expression that never fires, and an unknown time zone', () => {
   const cases = [
     ['nonsense', 'UTC', /^recurring\.x\.cron is "nonsense"\. Expected: a cron expression/],
     ['60 * * * *', 'UTC', /^recurring\.x\.cron/],

@@ -30,7 +30,7 @@ const record = (change: Partial<JobRecord>): JobRecord => ({
 });
 const QUERY = { roles: [{ role: 'r', leaseMs: 1 }], limit: 3, suspect: true, ageingMs: 60_000 };
 
-test('T11: a fencing token exceeds all earlier tokens, even if the latest claim was lost', () => {
+test('T11: a job claim issues a higher fencing token even if the store lost the previous claim', () => {
   const claimed = claim(record({}), { owner: 'a', call: 1, leaseMs: 1 }, 1_893_456_000_000);
   const again = claim(record({}), { owner: 'b', call: 1, leaseMs: 1 }, 1_893_456_000_001);
   assert.ok(again.token > claimed.token, 'the record is as it was before the claim that is lost');
@@ -38,7 +38,7 @@ test('T11: a fencing token exceeds all earlier tokens, even if the latest claim 
   assert.ok(Number.isSafeInteger(tokenAfter(0, Date.UTC(2250, 0, 1))));
 });
 
-test('T27: a job overtakes a higher-priority job after waiting ageingMs longer per priority level', () => {
+test('T27: a low-priority job is claimed first once it has waited an extra ageingMs per priority level', () => {
   const arbitrary = fc.record({
     low: fc.integer({ min: 0, max: 8 }),
     above: fc.integer({ min: 1, max: 9 }),
@@ -58,7 +58,7 @@ test('T27: a job overtakes a higher-priority job after waiting ageingMs longer p
   );
 });
 
-test('T10: a claim takes at most one suspect, and only if it ranks first or a slot is free', () => {
+test('T10: chooseJobs picks at most one previously crashed job, if it ranks first or a slot is free', () => {
   const ready = [1, 2, 3, 4].map((id) => record({ id, runAtMs: 100 }));
   const suspects = [5, 6].map((id) => record({ id, crashes: 1, runAtMs: 200 }));
   const ids = (records: readonly JobRecord[], change = {}): number[] =>
@@ -80,7 +80,7 @@ test('backoffMs doubles up to its maximum, and jitter reduces it by up to half',
   assert.equal(backoffMs(1, backoff, 1), 500);
 });
 
-test('a failed or released run ends its job if cancellation was requested', () => {
+test('settle ends a job instead of retrying it if its run fails or is released after a cancel request', () => {
   const running = record({ state: 'running', attempts: 3, token: 7, cancelAsked: true });
   const held = { id: '1', token: '7' };
   const failed = { kind: 'failed', error: { code: 'C', text: 't' }, delayMs: 1, counts: true } as const;

@@ -66,7 +66,7 @@ test('enqueueing creates one job per message, however often the message is deliv
   );
 });
 
-test('T20: a commit with an unknown outcome is retried, and the redelivery is a duplicate', async () => {
+test('T20: enqueueing retries a message if the commit response is lost, and creates no second job', async () => {
   const { table, outcomeOf, loses } = world();
   loses(true);
   assert.equal(await outcomeOf(message('1', '1')), 'retry STORE_UNAVAILABLE');

@@ -24,21 +24,21 @@ async function read(login: string | undefined, denials: Readonly<Record<string, 
   return { outcome: `${charged.join(', ')}: ${status}`, report: `${text} ${remedy}` };
 }
 
-test("a read uses the deployment's project as its quota project instead of the login's project", async () => {
+test("Desk uses the deployment's project as its quota project, instead of the project of the credentials", async () => {
   assert.equal((await read('other', { other: 'SERVICE_DISABLED' })).outcome, 'shop: ok');
 });
 
-test("a read falls back to the login's quota project if the deployment's project is rejected", async () => {
+test("Desk falls back to the credentials' quota project if Google rejects the deployment's project", async () => {
   for (const shop of ['USER_PROJECT_DENIED', 'SERVICE_DISABLED'])
     assert.equal((await read('other', { shop })).outcome, 'shop, other: ok');
 });
 
-test('a service account sends no quota project unless its default project is rejected', async () => {
+test('with a service account, Desk sends a quota project only after a request without it is rejected', async () => {
   assert.equal((await read(undefined, { shop: 'USER_PROJECT_DENIED' })).outcome, 'none: ok');
   assert.equal((await read(undefined, { none: 'SERVICE_DISABLED' })).outcome, 'none, shop: ok');
 });
 
-test('if both quota projects are rejected, a read reports the error that the caller can fix', async () => {
+test('if Google rejects both quota projects, Desk reports the error that the user can fix', async () => {
   const viewer = await read('other', { shop: 'USER_PROJECT_DENIED', other: 'SERVICE_DISABLED' });
   assert.equal(viewer.outcome, 'shop, other: fail');
   assert.match(viewer.report, /SERVICE_DISABLED in other Enable the API .* quota project/);
