@@ -107,19 +107,19 @@ test('on App Engine, returns 403 with a reason for a queue that is not configure
   });
 });
 
-test('on App Engine, also accepts a token if OIDC is configured', async () => {
+test('on App Engine, authentication accepts a bearer token or the queue header if OIDC is configured', async () => {
   const both: Callers = { ...elsewhere, appEngine: { queues: ['delay-queue'] } };
   assert.equal(await verdict(withToken(token()), both), 200);
   assert.equal(await verdict({ 'x-appengine-queuename': 'delay-queue' }, both), 200);
   assert.equal(await verdict({}, both), 401);
 });
 
-test('returns 503 if the signing keys cannot be fetched, so that the queue retries', async () => {
+test("authentication returns 503 if Google's signing keys cannot be fetched, so that the queue retries", async () => {
   const down: KeyReader = () => Promise.reject(new Error('down'));
   assert.equal(await verdict(withToken(token()), elsewhere, down), 503);
 });
 
-test('a rejection reason does not contain the token', async () => {
+test('the reason for rejecting a bearer token does not contain the token', async () => {
   const value = token({ aud: 'https://other.example' });
   const answer = await authentication(elsewhere, keys)(withToken(value));
   assert.ok(!JSON.stringify(answer).includes(value.slice(0, 20)));

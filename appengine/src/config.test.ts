@@ -58,7 +58,7 @@ test('outside App Engine, the OIDC variables configure both accepted callers and
   });
 });
 
-test('accepts several audiences and accounts, and creates tasks with the first of each', () => {
+test('readConfig accepts several OIDC audiences and accounts, and uses the first of each for new tasks', () => {
   const { callers, target } = readConfig({
     ...elsewhere,
     OIDC_AUDIENCE: 'https://new.example, https://republisher.example',

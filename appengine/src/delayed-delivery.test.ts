@@ -85,7 +85,7 @@ test('B25, B29: a delayed message arrives after its delay, byte for byte, with i
   ]);
 });
 
-test('B22: a 90-day delay is split into hops, and the message is published once when due', async (t) => {
+test('B22: a 90-day delay is split across consecutive tasks, and the message is published once when due', async (t) => {
   const { clock, publisher, tasks, deliver } = await later(t);
   assert.deepEqual(await deliver({ delay: String(90 * 86_400) }), ack('scheduled'));
   for (let hop = 1; hop <= 3; hop += 1) {

@@ -163,7 +163,7 @@ const REFUSED: readonly (readonly [what: string, status: 401 | 403, headers: Rec
 test('security: on Cloud Run, forged or invalid credentials are rejected and nothing is published', async (t) => {
   const { post, published, lines } = await republisher(CLOUD_RUN);
   for (const [what, status, headers] of REFUSED) {
-    await t.test(`returns ${status} for ${what}`, async () => {
+    await t.test(`on Cloud Run, the republisher returns ${status} for a request with ${what}`, async () => {
       assert.equal(await post(headers), status);
       assert.deepEqual(published, []);
     });

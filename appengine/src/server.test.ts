@@ -66,7 +66,7 @@ function call(
   });
 }
 
-test("passes the task's body, ETA and retry count to the handler and responds without a body", async () => {
+test("the server passes a task's body, ETA and retry count to the handler and sends an empty response", async () => {
   const { running, received } = await server();
   const body = Buffer.from([0x00, 0xff, 0xfe, 0x80, 0xc3, 0x28]);
   const headers = { ...QUEUE, 'X-AppEngine-TaskETA': '1900000000.123456', 'X-AppEngine-TaskRetryCount': '3' };
@@ -137,7 +137,7 @@ test('returns 200 for health and warm-up routes, 404 for other paths and 405 for
   assert.equal(received.length, 0);
 });
 
-test("responds with the handler's status, or with 409 if the handler throws", async () => {
+test('the server responds with the status that the task handler returns, or with 409 if it throws', async () => {
   for (const status of [200, 204, 409, 503] as const) {
     const { running } = await server(async () => ({ status }));
     assert.equal((await call(running)).status, status);

@@ -40,7 +40,7 @@ export const COPIED_ASSETS = {
 /** The JSON Schema of pubsub-guarantees.yaml. It is in the package's root folder, where editors find it. */
 export const CONFIG_SCHEMA = fileURLToPath(new URL('../pubsub-guarantees.schema.json', import.meta.url));
 
-/** Node needs these flags to run a program. */
+/** The Node flags for running the programs in `PROGRAM_SOURCES`. */
 export const PROGRAM_FLAGS: readonly string[] = IS_CLONE ? ['--conditions=source'] : [];
 
 /** The absolute path of a program. */

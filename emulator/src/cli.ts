@@ -33,7 +33,8 @@ async function startAll(commandLine: CommandLine): Promise<StartedStack> {
   // Check now that the file is writable. At shutdown, a failure would lose the state.
   for (const file of [save, writeEnv])
     if (file !== undefined) asOption(() => assertWritable(resolveUserPath(file)));
-  // If there is a command, leave standard output to it.
+  // If the user gave a command to run, print to standard error so that standard output holds only that command's
+  // output.
   const print = command.length > 0 ? console.error : console.log;
   const write = quiet ? () => undefined : json ? console.error : print;
   const removeEnv = (): unknown =>

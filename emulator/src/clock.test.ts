@@ -37,7 +37,7 @@ test('a timer fires on time if the process does not stall', () => {
   assert.deepEqual(fired, [1_000]);
 });
 
-test('a timer that became due during a stall is extended by its lateness, up to one second', () => {
+test('a timer that became due while the process was stalled is postponed by its lateness, up to 1 s', () => {
   for (const [keptMs, moreMs] of [
     [1_600, 600],
     [10_000, 1_000],
@@ -52,7 +52,7 @@ test('a timer that became due during a stall is extended by its lateness, up to 
   }
 });
 
-test('a timer fires after three extensions even if the process keeps stalling', () => {
+test('a timer is postponed at most three times, even if the process keeps stalling', () => {
   const timers = heldUp();
   let fired = 0;
   systemClock(timers).after(1_000, () => (fired += 1));
@@ -65,7 +65,7 @@ test('a timer fires after three extensions even if the process keeps stalling', 
   assert.deepEqual(seen, [0, 0, 0, 1]);
 });
 
-test('a zero-delay timer and a timer that is only 100 ms late are not extended', () => {
+test('a process stall does not postpone a zero-delay timer or a timer that is only 100 ms late', () => {
   const timers = heldUp();
   const fired: string[] = [];
   const clock = systemClock(timers);
@@ -76,7 +76,7 @@ test('a zero-delay timer and a timer that is only 100 ms late are not extended',
   assert.deepEqual(fired, ['at once', 'due']);
 });
 
-test('a timer can be cancelled before it is due and during an extension', () => {
+test('a timer can be cancelled before it is due, and while it is postponed after a process stall', () => {
   const timers = heldUp();
   const clock = systemClock(timers);
   const fail = (): never => assert.fail('it was cancelled');

@@ -19,20 +19,20 @@ export type Clock = Readonly<{
    * timer.
    */
   after(milliseconds: number, callback: () => void): Cancel;
-  /** Present on a clock that can be moved. */
+  /** Present only on a clock that can be advanced manually. */
   moves?: Moves;
 }>;
 
 export type Moves = Readonly<{
   /** Real time, which passes even if this clock is frozen or moved. */
   real: Clock;
-  /** Returns the move in progress, or undefined while the clock runs in real time or is frozen. */
+  /** Returns the clock advance in progress, or undefined while the clock runs in real time or is frozen. */
   current(): Move | undefined;
 }>;
 
-/** One move of a clock. Each move is a distinct object. */
+/** One manual advance of a clock. Each advance is a distinct object. */
 export type Move = Readonly<{
-  /** Calls `act` once after the move ends, even if it fails. */
+  /** Calls `act` once after the clock advance ends, even if the advance fails. */
   atEnd(act: () => void): void;
 }>;
 

@@ -47,7 +47,7 @@ test('the throughput, gap and catch-up benchmarks run at a small size and count 
   }
 });
 
-test('shuffled returns each number once, at most one window before its position', () => {
+test('shuffled() returns each number once, and no number more than the window size too early', () => {
   const order = shuffled(500, 50);
   assert.deepEqual(
     order.toSorted((a, b) => a - b),
@@ -57,7 +57,7 @@ test('shuffled returns each number once, at most one window before its position'
   assert.notDeepEqual(order, inTurn(500));
 });
 
-test('limits reports each missed target', () => {
+test('limits() reports each benchmark result that misses its target', () => {
   const lines: string[] = [];
   const judged = limits((line) => void lines.push(line));
   judged.atMost('a', 1, 2);
@@ -66,7 +66,7 @@ test('limits reports each missed target', () => {
   assert.match(lines[1] ?? '', /^MISSED b: 1.00/);
 });
 
-test('mostOfNative returns the best ratio to native ordering keys that a given write time allows', () => {
+test('mostOfNative() computes the best possible throughput ratio to ordering keys for a write latency', () => {
   const native = { outstanding: 50, perSecond: 2_500 };
   // Each message takes 20 ms without a write and 40 ms with one.
   assert.equal(mostOfNative({ outstanding: 50 }, native, 20), 0.5);

@@ -22,7 +22,7 @@ const framed = (...messages: readonly Buffer[]): Buffer =>
   );
 const service = '/google.firestore.v1.Firestore';
 
-test('billed counts each write and delete in a commit, however its bytes are chunked', () => {
+test('billed() counts each write and delete in a Firestore commit, even if it arrives byte by byte', () => {
   const write = (kind: number): Buffer => field(2, field(kind));
   const bytes = framed(Buffer.concat([field(1), write(1), write(2), write(6), write(2), field(3)]));
   const call = billed(`${service}/Commit`);
@@ -31,7 +31,7 @@ test('billed counts each write and delete in a commit, however its bytes are chu
   assert.deepEqual(call.operations(), { reads: 0, writes: 2, deletes: 2 });
 });
 
-test('billed counts a read for each found or missing document, and one for an empty query', () => {
+test('billed() counts a read for each found or missing document, and one read for an empty query', () => {
   const get = billed(`${service}/BatchGetDocuments`);
   get.sent(framed(Buffer.concat([field(1), field(2), field(2)])));
   get.answered(framed(field(3), field(1), field(2)));
@@ -43,14 +43,14 @@ test('billed counts a read for each found or missing document, and one for an em
   assert.equal(query.operations().reads, 2);
 });
 
-test('billed throws for an unknown method or write kind, and for truncated or compressed messages', () => {
+test('billed() throws for an unknown method or write kind, and for truncated or compressed messages', () => {
   assert.throws(() => billed(`${service}/Listen`), /Listen is not known/);
   assert.throws(() => billed(`${service}/Commit`).sent(framed(field(2, field(9)))), /unknown kind/);
   assert.throws(() => billed(`${service}/Commit`).sent(framed(Buffer.from([0x12, 9]))), /too early/);
   assert.throws(() => billed(`${service}/Commit`).sent(Buffer.from([1, 0, 0, 0, 0])), /compressed/);
 });
 
-test('shuffled returns every number in a repeatable order, displaced by less than the window', () => {
+test('shuffled() returns every number in a repeatable order, displaced by less than the window size', () => {
   const order = shuffled(500, 50);
   assert.deepEqual(order, shuffled(500, 50));
   assert.deepEqual(

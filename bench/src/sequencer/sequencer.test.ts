@@ -9,7 +9,7 @@ import { numbersAt } from './sequencer.ts';
 // Stops Google's clients from searching for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
-test('check throws for a duplicate, missing or invalid sequence number', () => {
+test('check() throws for a duplicate, missing or invalid sequence number', () => {
   check('x', [3, 1, 2], true);
   check('x', [4, 1, 2], false);
   assert.throws(() => check('x', [1, 2, 2], false), /2 was given twice/);
@@ -18,7 +18,7 @@ test('check throws for a duplicate, missing or invalid sequence number', () => {
   assert.throws(() => check('x', [1, Number.NaN], false), /no number/);
 });
 
-test('a small benchmark run measures every numbering strategy in child processes', async () => {
+test('a small benchmark run measures the throughput of the sequencer and both outbox modes', async () => {
   const server = await startFirestore({ clock: systemClock() });
   const lines: string[] = [];
   try {

@@ -163,23 +163,31 @@ flow(
   },
 );
 
-flow('an operator fills the gap of a stream', 'streams/list?consumer=fifo', async (page) => {
-  await follow(page, 'customer-7');
-  await follow(page, 'Fill in number 1');
-  await fill(page, 'data', '{"step":1}');
-  await draftAndApply(page);
-  await comesToHave('lookup?sequenceKey=customer-7&number=2', /"fifo","state":"done"/);
-});
+flow(
+  'an operator supplies a missing message in Desk, and the ordered stream continues',
+  'streams/list?consumer=fifo',
+  async (page) => {
+    await follow(page, 'customer-7');
+    await follow(page, 'Fill in number 1');
+    await fill(page, 'data', '{"step":1}');
+    await draftAndApply(page);
+    await comesToHave('lookup?sequenceKey=customer-7&number=2', /"fifo","state":"done"/);
+  },
+);
 
-flow('an operator cancels a schedule', 'schedules/list?consumer=delay', async (page) => {
-  await follow(page, 'call-7');
-  await follow(page, 'Cancel it');
-  await draftAndApply(page);
-  await comesToHave('lookup?scheduleKey=call-7', /cancelled/);
-});
+flow(
+  'an operator cancels a scheduled message in Desk, and a lookup shows it as cancelled',
+  'schedules/list?consumer=delay',
+  async (page) => {
+    await follow(page, 'call-7');
+    await follow(page, 'Cancel it');
+    await draftAndApply(page);
+    await comesToHave('lookup?scheduleKey=call-7', /cancelled/);
+  },
+);
 
 test(
-  'an expensive page refreshes within 30 s, and sends no requests while it is hidden',
+  'the outbox status page refreshes within 30 s, and sends no requests while its tab is hidden',
   { skip: needsChromium },
   () =>
     seen({}, async (page) => {

@@ -29,7 +29,9 @@ const SAME_ERROR = /^Will fail again with the same error/;
 const executable = chromiumPath();
 const skip = executable === undefined && 'no Chromium is on this machine';
 
-test('one dead letter is retried in 3 clicks, and edited and retried in 5', { skip }, async (t) => {
+test('an operator retries a dead letter in 3 clicks, or edits and retries it in 5 clicks', {
+  skip,
+}, async (t) => {
   const [dev, browser] = await Promise.all([startDev(CONFIG), openChromium(executable!)]);
   Object.assign(process.env, dev.environment);
   const app = guarantees({ log: { info() {}, warn() {}, error() {} } });
@@ -119,30 +121,36 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
     assert.equal(clicks, expectedClicks, consumer);
   };
 
-  await t.test('a retry delivers the message once, and only to the subscriber that failed', async () => {
-    await open('billing');
-    await fact(/^Will be delivered/);
-    const posted = page.waitForRequest((request) => request.method() === 'POST');
-    await submit('billing', 'Retry', 'Succeeded', 3);
-    const first = await posted;
-    const repeated = await fetch(first.url(), {
-      method: 'POST',
-      body: new URLSearchParams(first.postData()!),
-    });
-    assert.equal(repeated.status, 200);
-    assert.deepEqual(handled, { billing: [12], mailer: [], bystander: [12] });
-  });
+  await t.test(
+    'retrying a dead letter delivers the message once, and only to the subscriber that failed',
+    async () => {
+      await open('billing');
+      await fact(/^Will be delivered/);
+      const posted = page.waitForRequest((request) => request.method() === 'POST');
+      await submit('billing', 'Retry', 'Succeeded', 3);
+      const first = await posted;
+      const repeated = await fetch(first.url(), {
+        method: 'POST',
+        body: new URLSearchParams(first.postData()!),
+      });
+      assert.equal(repeated.status, 200);
+      assert.deepEqual(handled, { billing: [12], mailer: [], bystander: [12] });
+    },
+  );
 
-  await t.test('a discard can be undone, and an unconfirmed retry shows "Sent"', async () => {
-    await open('mailer');
-    await press('Discard');
-    await press('Undo the discard');
-    await fact('open');
-    await open('mailer');
-    await submit('mailer', 'Retry', 'Sent', 3);
-    await until(() => handled['mailer']!.length > 0, 'the mailer gets the message');
-    assert.deepEqual(handled, { billing: [12], mailer: [12], bystander: [12] });
-  });
+  await t.test(
+    'discarding a dead letter can be undone, and a retry with an unknown result is shown as "Sent"',
+    async () => {
+      await open('mailer');
+      await press('Discard');
+      await press('Undo the discard');
+      await fact('open');
+      await open('mailer');
+      await submit('mailer', 'Retry', 'Sent', 3);
+      await until(() => handled['mailer']!.length > 0, 'the mailer gets the message');
+      assert.deepEqual(handled, { billing: [12], mailer: [12], bystander: [12] });
+    },
+  );
 
   for (const [consumer, prediction, field, from, to, result] of [
     ['dedup', /^Will fail again: its dedupId/, /^Attributes/, /payment/, 'payment-2', 'Succeeded'],
@@ -161,7 +169,7 @@ test('one dead letter is retried in 3 clicks, and edited and retried in 5', { sk
   }
 
   await t.test(
-    'a rejected edit keeps its input, and a failed retry links to the new dead letter',
+    'a rejected dead-letter edit keeps the form input, and a failed retry links to the new dead letter',
     async () => {
       await publish('orders', { cents: 'twelve' }, { dedupId: 'order-2' });
       await untilOpen(1);

@@ -159,7 +159,7 @@ test('a cross-site POST or an unknown host gets 403 and reaches no store', async
   t.diagnostic(`refused ${attacks.length} attacks at ${PATHS.length} paths each`);
 });
 
-test("an email's role overrides its domain's, and a domain role applies only to managed accounts", async () => {
+test("a role granted to an email overrides the domain's role, which only domain-managed accounts get", async () => {
   const roleOf = async (claims: object) =>
     (await identify(new Request(ORIGIN, { headers: await signed(claims) }), readConfig(ENVIRONMENT), KEYS))
       .role;
@@ -168,7 +168,7 @@ test("an email's role overrides its domain's, and a domain role applies only to 
   assert.equal(await roleOf({ email: 'team@example.com' }), 'viewer');
 });
 
-test('an unsigned header does not raise the role of a valid assertion', async () => {
+test('an unsigned email header does not raise the role of the user in a valid IAP assertion', async () => {
   const unsigned = { 'x-goog-authenticated-user-email': 'accounts.google.com:on-call@example.com' };
   assert.equal(await setUp().change({ ...(await signed({ email: 'guest@example.com' })), ...unsigned }), 403);
 });
@@ -193,7 +193,7 @@ test('every page marks exactly one navigation entry as current', async () => {
   assert.match(await textOf('dead-letters data'), />Download<\/button>/);
 });
 
-test('returns 429 after 30 changes by one user in a minute', async () => {
+test('Desk returns 429 after one user sends 30 change requests in a minute', async () => {
   const { change, time } = setUp();
   for (let count = 0; count < 30; count += 1) assert.equal(await change(), REACHED);
   assert.equal(await change(), 429);

@@ -169,7 +169,7 @@ test('message data is served as an attachment', async () => {
   assert.equal((await get('/desk/subscriptions/p/s/messages/13')).status, 404);
 });
 
-test('the addresses of moved pages redirect', async () => {
+test('the old URLs of moved Desk pages redirect to their new URLs', async () => {
   for (const [from, to] of [
     ['/desk/streams', '/desk/streams/list'],
     ['/desk/?example=later', '/desk/publish?example=later'],
@@ -256,7 +256,7 @@ for (const [path, fields] of [
   });
 }
 
-test('a clock form never redirects outside Desk, whatever its back field contains', async () => {
+test('a form that moves the clock never redirects outside Desk, whatever return URL it submits', async () => {
   const { send } = fake();
   for (const back of ['https://example.org/', '//example.org/', '/desk/../x', '/desk/log?x\r\ny']) {
     const response = await send('/desk/clock/freeze', { back });
@@ -264,7 +264,7 @@ test('a clock form never redirects outside Desk, whatever its back field contain
   }
 });
 
-test('a clock form returns to its page on success, and shows an error notice on failure', async () => {
+test('a form that moves the clock returns to its page on success, and shows an error on failure', async () => {
   const { send, follow } = fake();
   for (const back of ['/desk/topics', '/desk/schedules/show?consumer=delay&key=a%2Fb']) {
     assert.equal((await send('/desk/clock/freeze', { back })).headers.get('location'), back);
@@ -306,7 +306,7 @@ test('/ and /desk redirect to /desk/', async () => {
   }
 });
 
-test('rejects a form with too many fields in either encoding', async () => {
+test('Desk returns 400 for a URL-encoded or multipart form with more than 2,000 fields', async () => {
   const fields = Array.from({ length: 2_001 }, (_, index): [string, string] => [`f${index}`, '']);
   const multipart = new FormData();
   for (const [name, value] of fields) multipart.append(name, value);

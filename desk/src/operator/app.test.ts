@@ -31,11 +31,11 @@ async function openRuns(orchestrators: readonly object[], jobs: Desk['jobs']): P
 
 const jobs: Desk['jobs'] = () => assert.fail('The redirect must not open the job database.');
 
-test('the Runs menu entry opens Jobs if there is a job database and no orchestrator', async () => {
+test('the Runs menu entry opens the Jobs page if there is a job database and no saga orchestrator', async () => {
   assert.equal(await openRuns([], jobs), '/desk/jobs/list');
 });
 
-test('the Runs menu entry opens Sagas if there is an orchestrator or no job database', async () => {
+test('the Runs menu entry opens the Sagas page if there is a saga orchestrator or no job database', async () => {
   assert.equal(await openRuns([{ consumer: 'orders', topic: 'orders' }], jobs), '/desk/sagas/list?state=all');
   assert.equal(await openRuns([], undefined), '/desk/sagas/list?state=all');
 });

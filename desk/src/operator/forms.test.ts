@@ -9,6 +9,6 @@ test('a key with quotes or control characters survives a round trip through a fo
   assert.deepEqual(inputOf(skip, { keys: keys.map(fieldText).join('\r\n') }), { keys });
 });
 
-test('quotes that an operator types around a plain key stay part of the key', () => {
+test('inputOf keeps the quotes that an operator types around a stream key in a form', () => {
   assert.deepEqual(inputOf(skip, { keys: '"quoted"' }), { keys: ['"quoted"'] });
 });

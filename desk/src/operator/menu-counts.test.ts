@@ -5,7 +5,7 @@ import { type MenuCounts, menuCounts } from './menu-counts.ts';
 
 const shown = (counts: MenuCounts): Promise<Attention> => counts.refresh().then(counts.latest);
 
-test('pages share one read until the counts expire', async () => {
+test('concurrent and later page loads share one read of the menu counts until the cache expires', async () => {
   let reads = 0;
   const counts = menuCounts(async () => ({ deadLetters: String(++reads) }), Infinity);
   await Promise.all([shown(counts), shown(counts)]);
@@ -14,7 +14,7 @@ test('pages share one read until the counts expire', async () => {
   assert.deepEqual(await shown(counts), { deadLetters: '2' });
 });
 
-test('a hanging read keeps the previous counts without a second read, and a failed read clears them', async () => {
+test('menu counts keep their cached values while a read hangs, and are cleared if the read fails', async () => {
   const hanging = Promise.withResolvers<Attention>();
   let reads = 0;
   const counts = menuCounts(async () => (++reads === 1 ? { runs: '4' } : hanging.promise), 0);

@@ -14,19 +14,19 @@ async function outline(...routes: readonly string[]): Promise<string> {
     .replaceAll(/ ?([()]) ?/g, '$1');
 }
 
-test('a chain starts at its first topic, and a topic branches to each consumer', async () => {
+test('the topology diagram starts at the source topic and branches to each consumer of a topic', async () => {
   assert.equal(await outline('b mail', 'b audit', 'a dedup b'), '(a(dedup b(mail)(audit)))');
 });
 
-test('a topic with two publishers lists its consumers once', async () => {
+test("the topology diagram lists a topic's consumers once, even if the topic has two publishers", async () => {
   assert.equal(await outline('a one c', 'b two c', 'c mail'), '(a(one c(mail)))(b(two c continues above))');
 });
 
-test('a cycle ends at the topic where it began', async () => {
+test('the topology diagram ends a cycle of topics at the topic where the cycle began', async () => {
   assert.equal(await outline('a one b', 'b two a'), '(a(one b(two a continues above)))');
 });
 
-test('a long chain continues as a new tree', async () => {
+test('the topology diagram continues a chain of more than four consumers in a separate tree', async () => {
   assert.equal(
     await outline('a 1 b', 'b 2 c', 'c 3 d', 'd 4 e', 'e 5'),
     '(a(1 b(2 c(3 d(4 e continues below)))))(e(5))',

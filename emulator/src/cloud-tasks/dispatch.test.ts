@@ -235,7 +235,7 @@ test('deletes a task after 31 days, even with unlimited attempts', async () => {
   assert.match(fixture.lines.at(-1) ?? '', /is 31 days old; it is deleted/);
 });
 
-test('maxDispatchesPerSecond allows a burst, then one dispatch per interval', async () => {
+test('maxDispatchesPerSecond allows an initial burst of tasks, then limits dispatches to that rate', async () => {
   await openQueue({ rateLimits: { maxDispatchesPerSecond: 2 } });
   await Promise.all(Array.from({ length: 14 }, () => create(http())));
   await received(10);

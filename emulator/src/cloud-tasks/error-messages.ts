@@ -9,7 +9,7 @@ import { invalidArgument, type StatusError } from '../edge/status.ts';
 type Bound = 'low' | 'high';
 
 const RANGE_MESSAGES = {
-  // These messages are recorded.
+  // These messages were recorded from the real service.
   'RateLimits.maxDispatchesPerSecond': {
     low: 'cannot be negative.',
     high: 'must be less than or equal to 500.',
@@ -24,7 +24,7 @@ const RANGE_MESSAGES = {
     low: 'cannot be negative.',
     high: 'must be less than or equal to RetryConfig.maxBackoff.',
   },
-  // These messages follow the pattern of the recorded ones.
+  // These messages follow the pattern of the messages recorded from the real service.
   'RetryConfig.maxBackoff': { low: 'cannot be negative.' },
   'RetryConfig.maxRetryDuration': { low: 'cannot be negative.' },
 } as const satisfies Readonly<Record<string, Readonly<Partial<Record<Bound, string>>>>>;
@@ -47,7 +47,7 @@ const NAME_ERRORS = {
     description: 'Definition of queue name',
     url: `${API_REFERENCE_URL}#Queue.FIELDS.name`,
   },
-  // This link follows the pattern of the recorded one.
+  // This link follows the pattern of the queue link, which was recorded from the real service.
   task: {
     words:
       'Task name must be formatted: "projects/<PROJECT_ID>/locations/<LOCATION_ID>/queues/<QUEUE_ID>/tasks/<TASK_ID>".',
@@ -56,13 +56,13 @@ const NAME_ERRORS = {
   },
 } as const;
 
-/** INVALID_ARGUMENT for a malformed name, with a link to its format. The message is recorded. */
+/** INVALID_ARGUMENT for a malformed name, with a link to its format. The message was recorded from the real service. */
 export function invalidNameError(resourceKind: keyof typeof NAME_ERRORS): StatusError {
   const { words, ...link } = NAME_ERRORS[resourceKind];
   return new DetailedError(status.INVALID_ARGUMENT, words, { type: 'Help', links: [link] });
 }
 
-/** INVALID_ARGUMENT for a malformed task ID. The message is recorded. */
+/** INVALID_ARGUMENT for a malformed task ID. The message was recorded from the real service. */
 export function invalidTaskIdError(id: string): StatusError {
   const message = `Task ID "${id}" can contain only letters ([A-Za-z]), numbers ([0-9]), hyphens (-), or underscores (_). Task ID must between 1 and 500 characters.`;
   const { url } = NAME_ERRORS.task;
@@ -72,26 +72,29 @@ export function invalidTaskIdError(id: string): StatusError {
   });
 }
 
-/** INVALID_ARGUMENT for a parent that is not a location. The message is recorded. */
+/** INVALID_ARGUMENT for a parent that is not a location. The message was recorded from the real service. */
 export const invalidParentError = (): StatusError =>
   invalidArgument('Invalid resource field value in the request.');
 
-/** INVALID_ARGUMENT for a queue name outside the request's parent. The message is recorded. */
+/** INVALID_ARGUMENT for a queue name outside the request's parent. The message was recorded from the real service. */
 export const outsideParentError = (name: string, parent: string): StatusError =>
   invalidArgument(`${name} must begin with ${parent}.`);
 
 /**
- * INVALID_ARGUMENT for an oversized task. Only the first four words are recorded, and Google's documents disagree about
- * the limit.
+ * INVALID_ARGUMENT for an oversized task. Only the first four words were recorded from the real service, and Google's
+ * documents disagree about the limit.
  */
 export const taskTooLargeError = (bytes: number, limit: number): StatusError =>
   invalidArgument(`Task size too large: ${bytes} bytes as stored, at most ${limit} are accepted.`);
 
-/** INVALID_ARGUMENT for an out-of-range dispatch deadline. The message is recorded. */
+/** INVALID_ARGUMENT for an out-of-range dispatch deadline. The message was recorded from the real service. */
 export const invalidDeadlineError = (kind: 'http' | 'appEngine'): StatusError =>
   invalidArgument(`Task.dispatchDeadline must be between [15s, ${kind === 'http' ? '30m' : '24h15s'}].`);
 
-/** INVALID_ARGUMENT for a schedule time too far ahead. The message is recorded, and shows US Pacific time. */
+/**
+ * INVALID_ARGUMENT for a schedule time too far ahead. The message was recorded from the real service, and shows US
+ * Pacific time.
+ */
 export const scheduleTooFarError = (dueMs: number): StatusError =>
   invalidArgument(
     `The Task.scheduleTime, ${pacificTime(dueMs)}, is too far in the future. Schedule time must be no more than 720h in the future.`,

@@ -157,7 +157,7 @@ test('counts a reset of a reused connection and a truncated response as failed a
   server.close();
 });
 
-test("the sender closes idle connections itself, so that no request races with the target's close", async () => {
+test('the emulator closes an idle connection to an HTTP target without waiting for the target to close it', async () => {
   const server = createServer();
   const ends: string[] = [];
   answering(server, (socket) => {
@@ -204,7 +204,7 @@ test('retries an App Engine task until its service is available', async () => {
   }
 });
 
-test('close aborts dispatches in flight and leaves no timer', async () => {
+test('closing the emulator aborts task requests in flight and cancels all timers', async () => {
   const other = await startFixture();
   await other.client.createQueue({ parent: other.parent, queue: { name: other.queue } });
   other.target.answer.with = () => 'hang';

@@ -55,7 +55,7 @@ test('advancing the clock does not abort a request in flight', async () => {
   assert.equal(fixture.target.received.length, 1);
 });
 
-test('a hanging request times out on the deadline clock, and its retry follows the main clock', async () => {
+test('a hanging task request times out according to deadlineClock, and is retried according to clock', async () => {
   await openQueue();
   fixture.target.answer.with = (n) => (n === 0 ? 'hang' : 200);
   await create({ dispatchDeadline: { seconds: 15 } });
@@ -130,7 +130,7 @@ test('tasks in several queues are dispatched in schedule order', async () => {
   );
 });
 
-test('nothing is due after a task has used all of its attempts', async () => {
+test('a task that fails all of its attempts is deleted, and no further dispatch is scheduled', async () => {
   await openQueue({ retryConfig: { maxAttempts: 5, minBackoff: { seconds: 3600 } } });
   fixture.target.answer.with = () => 503;
   await create({ scheduleTime: { seconds: START_MS / 1000 + 29 * 86_400 } });

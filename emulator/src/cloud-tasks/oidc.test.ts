@@ -136,7 +136,7 @@ test('accepts the addresses of every kind of service account', async () => {
   await fixture.client.resumeQueue({ name: fixture.queue });
 });
 
-test('rejects OAuth tokens with UNIMPLEMENTED, even if an identity is configured', async () => {
+test('createTask rejects an oauthToken with UNIMPLEMENTED, even if OIDC token signing is configured', async () => {
   await assert.rejects(create({ oauthToken: { serviceAccountEmail: EMAIL } }), {
     code: status.UNIMPLEMENTED,
   });
