@@ -32,6 +32,6 @@ test("a token has Google's claims and verifies with the signer's public key", ()
   });
 });
 
-test('each identity has its own signing key', () => {
+test('two OIDC token signers have different signing keys', () => {
   assert.notDeepEqual(identity(clock).jwks(), identity(clock).jwks());
 });

@@ -22,7 +22,7 @@ test('jsonPieces reads only as many iterator items as the current chunk needs', 
   assert.ok(made <= 256, `${made} items`);
 });
 
-test('jsonPieces still yields chunks during a long run of skipped items', () => {
+test('jsonPieces keeps yielding chunks while it skips a long run of undefined items', () => {
   const pieces = [...jsonPieces([undefined, 1, ...Array.from({ length: 10_000 }), 2].values())];
   assert.equal(pieces.join(''), '[1,2]\n');
   assert.ok(pieces.length >= 5);

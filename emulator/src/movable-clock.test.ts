@@ -78,7 +78,7 @@ test('advance fires due timers in order at their own times, including timers tha
   assert.equal(clock.now() - START, 2 * DAY_MS);
 });
 
-test('advance waits for the work of one timer to settle before it fires a later timer', async () => {
+test("advance waits for a timer's asynchronous work to finish before it fires a later timer", async () => {
   let busy = 0;
   const waits: number[] = [];
   const clock = movableClock(async () => {
@@ -124,7 +124,7 @@ test('advance works on a running clock, which then continues in real time', asyn
   assert.deepEqual([fired, clock.now() - START], [2, DAY_MS + 50]);
 });
 
-test('freeze and resume calls during advance take effect afterwards', async () => {
+test('freeze() or resume() called during advance() takes effect when advance() ends', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   clock.after(1, () => clock.freeze());
@@ -232,7 +232,7 @@ test('startAt restores the previous time if its callback throws', async () => {
   assert.deepEqual([clock.now(), fired], [START + 10, 1]);
 });
 
-test('startAt rejects both the running and the queued advance calls', async () => {
+test('startAt() makes running and queued advance() calls reject', async () => {
   const real = handClock();
   const clock = movableClock(settled, real);
   let fired = 0;

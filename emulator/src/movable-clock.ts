@@ -1,9 +1,9 @@
 /**
  * A clock that follows real time and can be frozen, resumed and moved forward. It never goes back.
  *
- * A move fires the due timers in order, each at its own time. It awaits `waitUntilSettled` between timers, so chains of effects
- * happen as they would in real time. Real time is paused during a move. Loading a state jumps to that state's time
- * without firing timers, and ends any move in progress.
+ * A move (`advance` or `runUntilIdle`) fires the due timers in order, each at its own time. It awaits
+ * `waitUntilSettled` between timers, so chains of effects happen as they would in real time. Real time is paused during
+ * a move. Loading a saved state jumps to that state's time without firing timers, and ends any move in progress.
  */
 import { createHeap, type HeapItem } from './heap.ts';
 import { type Cancel, type Clock, type Move, type Moves, systemClock } from './clock.ts';
@@ -45,7 +45,9 @@ export function movableClock(
 ): MovableClock {
   const timers = createHeap<Timer>();
   let sequence = 0;
-  /** The offset from the real clock while running. It is undefined while stopped, and `stands` then holds the time. */
+  /**
+   * The offset from the real clock while running. It is undefined while stopped, and `stoppedAtMs` then holds the time.
+   */
   let offset: number | undefined = 0;
   let stoppedAtMs = 0;
   let cancelRealTimer: Cancel = () => {};

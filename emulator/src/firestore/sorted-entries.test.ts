@@ -59,7 +59,7 @@ describe('sortedEntries', () => {
     );
   });
 
-  test('a write moves at most 512 entries, even with 20,000 entries', () => {
+  test('inserting or removing an index entry shifts at most 512 array elements in a list of 20,000', () => {
     const count = 20_000;
     const numbered = Array.from({ length: count }, (_, i) => entryOf(i, i));
     const entries = sortedEntries(ORDERS);

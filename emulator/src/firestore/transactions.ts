@@ -37,16 +37,18 @@ export type Transactions = Readonly<{
   /** Runs a call that belongs to the transaction. The transaction does not count as idle during the call. */
   during<T>(transaction: Transaction, call: () => Promise<T>): Promise<T>;
   /**
-   * Aborts the transaction's predecessor with a retryable error, if it still holds locks. Call this just before the
-   * commit and no earlier, because the predecessor may still be in use. If two threads run the same decorated function,
-   * the Python client names the other thread's transaction as the predecessor.
+   * Aborts the earlier transaction that this one retries, if it still holds locks. The error is retryable.
+   *
+   * Call this just before the commit and no earlier, because the earlier transaction may still be in use. For example,
+   * if two threads run the same decorated function, the Python client marks one thread's transaction as a retry of the
+   * other's.
    */
   supersede(transaction: Transaction): void;
   /** Releases the transaction's locks and snapshot. Safe to call twice. */
   end(transaction: Transaction, error?: Error): void;
   /** Ends the transaction with this ID, even if it was aborted. Throws if the ID is unknown. */
   rollback(id: Uint8Array): void;
-  /** Returns a lock age for a write outside a transaction. */
+  /** Returns the age (the priority in lock conflicts) for a write outside a transaction. */
   nextAge(): number;
   open(): number;
   endAll(): void;

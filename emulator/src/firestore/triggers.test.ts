@@ -234,7 +234,7 @@ test('an event is dropped after failing for one day', async (t) => {
   assert.equal(received.length, count);
 });
 
-test('loading a state fires no triggers and drops undelivered events', async (t) => {
+test('loading a saved state fires no triggers and drops undelivered events', async (t) => {
   const { db, clock, server, received, answered } = await setUp(t, { answers: [500] });
   await db.doc('orders/a').set({});
   await answered();
@@ -289,7 +289,7 @@ test('each injected trigger fault changes the delivery of its event and is logge
   assert.ok(faults.log().every((record) => record.resource === resource));
 });
 
-test('a lose fault is rejected for a Firestore RPC', async (t) => {
+test('faults.set rejects the "lose" fault type for the Firestore Commit method', async (t) => {
   const { faults } = await setUp(t, { rules: [] });
   const rpc = { service: 'firestore', method: 'Commit', action: { type: 'lose' } };
   assert.throws(

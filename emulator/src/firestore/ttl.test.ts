@@ -43,7 +43,7 @@ describe('time to live', () => {
     );
   }
 
-  test('deletes a document within an hour after it expires, and never earlier', async () => {
+  test('a TTL policy deletes a document within an hour after it expires, and never earlier', async () => {
     await db.doc('leases/past').set({ expireAt: inMs(-DAY_MS) });
     await db.doc('leases/soon').set({ expireAt: inMs(90 * MINUTE_MS) });
     await db.doc('leases/later').set({ expireAt: inMs(45 * DAY_MS) });
@@ -60,7 +60,7 @@ describe('time to live', () => {
     assert.deepEqual([await ids(), bed.server.stats().documents, clock.timers()], [[], 0, 0]);
   });
 
-  test('ignores other collections, other fields and values that are not timestamps', async () => {
+  test('a TTL policy ignores other collections, other fields and values that are not timestamps', async () => {
     const expireAt = inMs(0);
     await db.doc('others/a').set({ expireAt });
     await db.doc('leases/number').set({ expireAt: 0 });
@@ -74,7 +74,7 @@ describe('time to live', () => {
     assert.deepEqual([await ids('deep/er/leases'), await ids('nested')], [[], ['leases']]);
   });
 
-  test('uses the latest expiry time after it is changed or removed, in every database', async () => {
+  test("a TTL policy follows changes to a document's expiry field and applies in every database", async () => {
     const other = bed.client('test-project', 'other');
     await other.doc('leases/a').set({ expireAt: inMs(HOUR_MS) });
     for (const id of ['moved', 'kept', 'sooner'])

@@ -37,7 +37,7 @@ export function createWaitsForCheck(to: Owner): (from: Owner) => boolean {
         queue.push(other);
       }
     }
-    // Cache the result. Either no visited owner reaches `to`, or every owner on the found path does.
+    // Cache the result. If no path was found, no visited owner waits for `to`. Otherwise, every owner on the path does.
     if (lastOnPath === undefined) for (const owner of cameFrom.keys()) reachesTarget.set(owner, false);
     for (let owner = lastOnPath; owner !== undefined; owner = cameFrom.get(owner))
       reachesTarget.set(owner, true);

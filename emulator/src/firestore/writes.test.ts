@@ -189,7 +189,7 @@ describe('writes', () => {
     assert.equal((await db.doc('trees/x').get()).exists, true);
   });
 
-  test('rejects oversized documents and commits, reserved names, nested arrays and 501 transforms', async () => {
+  test('Firestore rejects oversized writes, reserved names, nested arrays and more than 500 transforms', async () => {
     const set = (path: string, data: object): Promise<unknown> => db.doc(path).set(data);
     await assert.rejects(set('limits/large', { text: 'x'.repeat(1_048_576) }), { code: INVALID_ARGUMENT });
     await assert.rejects(

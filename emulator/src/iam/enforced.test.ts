@@ -37,13 +37,13 @@ const grant = (role: string, member = ME) => ({ bindings: [{ role, members: [mem
 const NOT_AUTHORIZED = { code: 7, details: 'User not authorized to perform this action.' };
 const publish = (pubsub: PubSub) => pubsub.topic('orders').publishMessage({ data: Buffer.from('x') });
 
-test('policies are not enforced if the stack has no caller configured', async (t) => {
+test('IAM policies are not enforced if the stack is started without the caller option', async (t) => {
   const { pubsub } = await stackOf(t);
   await pubsub.topic('orders').iam.setPolicy(grant('roles/pubsub.viewer', 'user:other@example.com'));
   await publish(pubsub);
 });
 
-test("a configured caller needs each method's permission on the resource", async (t) => {
+test("with the caller option, a Pub/Sub call is denied unless the resource's IAM policy permits it", async (t) => {
   const { pubsub } = await stackOf(t, ME);
   const topic = pubsub.topic('orders');
   await assert.rejects(publish(pubsub), NOT_AUTHORIZED);

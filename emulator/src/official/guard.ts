@@ -15,7 +15,7 @@ export type Guard = Readonly<{
   dismiss(): void;
 }>;
 
-/** `read` returns at the end of the pipe; nothing is ever written to it. */
+/** The shell's `read` returns only when the pipe closes, because nothing is ever written to it. */
 const SCRIPT = `trap '' HUP INT TERM; while read -r _; do :; done; kill -9 "$1" 2>/dev/null`;
 
 export function guard(pid: number): Guard {

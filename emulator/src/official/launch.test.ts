@@ -30,7 +30,7 @@ test('launch resolves once the emulator is ready, and close() leaves no process 
   await close();
 });
 
-test('launch detects a ready line that is split across writes, after more output than a pipe holds', async () => {
+test("launch detects the emulator's readiness log line even if it is split and follows a lot of output", async () => {
   const port = await freePort();
   const program = `
     for (let line = 0; line < 50_000; line++) console.error('a line of log output, and another one');
@@ -74,7 +74,7 @@ test('launch reports that a jar needs a newer Java', async () => {
   assert.match(error.message, /^the stand-in needs a newer Java: .*UnsupportedClassVersionError/);
 });
 
-test('launch times out if the emulator logs its ready line but never responds', async () => {
+test('launch times out if the emulator logs that it is ready but never responds', async () => {
   const options = standIn(await freePort(), LISTENS);
   let over = (): void => undefined;
   const error = await failure({
@@ -91,13 +91,13 @@ test('launch times out if the emulator logs its ready line but never responds', 
   assert.match(error.message, /^the stand-in was not ready within 0.6 s: listening on/);
 });
 
-test('launch fails if the emulator exits between its ready line and its first response', async () => {
+test('launch fails if the emulator logs that it is ready but exits before it responds', async () => {
   const options = standIn(await freePort(), `${LISTENS} setTimeout(() => process.exit(3), 200);`);
   const error = await failure({ ...options, answers: () => Promise.resolve(false) });
   assert.match(error.message, /^the stand-in exited before it was ready \(exit code 3\): listening on/);
 });
 
-test('the launch error names a command that does not exist', async () => {
+test('launch rejects with an error that names the command if the command does not exist', async () => {
   for (const kernel of [true, false]) {
     const error = await failure({ ...standIn(await freePort(), ''), command: '/nowhere/java', kernel });
     assert.match(error.message, /\/nowhere\/java/);

@@ -54,7 +54,7 @@ test("Google's emulators start together, serve requests, reset their data and sh
   await untilGone(pids, [pubsub.port, firestore.port]);
 });
 
-test('startOfficialPubsub rejects with the message about the missing requirement', async () => {
+test('startOfficialPubsub rejects with installation advice if Java is missing', async () => {
   const nothing = { ok: false, missing: 'Java is not on the PATH. Install Java 11 or later.' } as const;
   await assert.rejects(startOfficialPubsub({ found: nothing }), { message: nothing.missing });
 });

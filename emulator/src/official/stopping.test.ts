@@ -61,7 +61,7 @@ const WAYS: readonly Readonly<{ title: string; how?: string; shell?: true; end(s
 for (const ties of ['kernel', 'guard-only']) {
   test(`the emulator exits when its parent process exits (${ties})`, { concurrency: 3 }, async (t) => {
     const each = WAYS.map(({ title, how = 'wait', shell, end }) =>
-      t.test(`after ${title}`, async (t) => {
+      t.test(`the emulator process exits after its parent ends through ${title}`, async (t) => {
         const started = await start(t, [how, 'stand-in', ties], shell);
         end(started);
         await untilGone([started.self, started.pid, started.guardPid], [started.port]);
@@ -70,7 +70,7 @@ for (const ties of ['kernel', 'guard-only']) {
     await Promise.all(each);
   });
 
-  test(`the emulator exits when its guard process is killed (${ties})`, async (t) => {
+  test(`the emulator exits when its watchdog process is killed (${ties})`, async (t) => {
     const started = await start(t, ['wait', 'stand-in', ties]);
     process.kill(started.guardPid, 'SIGKILL');
     await untilGone([started.pid, started.guardPid], [started.port]);
@@ -80,7 +80,7 @@ for (const ties of ['kernel', 'guard-only']) {
   });
 }
 
-test('the emulator exits if its parent is killed while its guard cannot run', {
+test('the emulator exits if its parent is killed while its watchdog process is suspended', {
   skip: !supportsParentDeathSignal() && 'needs Linux and a setpriv with --pdeathsig',
 }, async (t) => {
   const started = await start(t, ['wait', 'stand-in', 'kernel']);

@@ -19,7 +19,9 @@ const addressOf = (text: string) => {
 };
 
 if (postgresBinaries().length === 0) {
-  test('the Postgres of the local stack', { skip: 'no postgres on this machine' }, () => {});
+  test('the local stack starts and stops a temporary Postgres server', {
+    skip: 'no postgres on this machine',
+  }, () => {});
 } else {
   test('startDatabase creates the job tables, and close() stops the server', async () => {
     const { url, close } = await startDatabase('--jobs', true);

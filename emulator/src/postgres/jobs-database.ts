@@ -17,8 +17,8 @@ const GUARD_SCRIPT = fileURLToPath(
 const MIGRATION_TIMEOUT_MS = 120_000;
 
 /**
- * Starts Postgres and, if `jobs` is true, creates the job tables. If Postgres is not installed, rejects with a one-line
- * error that names `option` as the option that needs it.
+ * Starts Postgres and, if `createJobTables` is true, creates the job tables. If Postgres is not installed, rejects with
+ * a one-line error that names `option` as the option that needs it.
  */
 export async function startDatabase(option: string, createJobTables: boolean): Promise<JobsDatabase> {
   const [binaries] = postgresBinaries();

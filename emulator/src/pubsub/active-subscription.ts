@@ -18,7 +18,7 @@ import { durationMs, type PubsubMessage, type Subscription } from './wire.ts';
 export type ActiveSubscription = SubscriptionState & {
   current: Subscription;
   push: Push | undefined;
-  /** The clock for the subscription's timers. They do not fire after the subscription has expired. */
+  /** The clock for the subscription's timers, which do not fire after the subscription has expired. */
   readonly clock: Clock;
 };
 

@@ -8,7 +8,7 @@ import { manualClock } from '../manual-clock.ts';
 
 const room = { messages: 3, bytes: Infinity, oversize: true, oneOfAKey: false, turn: 100 };
 
-test('alarms fire in order at their latest set times, and removed alarms do not fire', () => {
+test('deadline timers fire in order at their most recently set times, and removed timers do not fire', () => {
   fc.assert(
     fc.property(
       fc.array(
@@ -60,7 +60,7 @@ test('alarms fire in order at their latest set times, and removed alarms do not 
   );
 });
 
-test('an alarm does not fire if another alarm that is due at the same time removes it', () => {
+test('a deadline timer does not fire if another timer that is due at the same time removes it', () => {
   const clock = manualClock(0);
   const fired: string[] = [];
   const deadlines = createDeadlines(clock, () => fired.push('after'));
@@ -87,7 +87,7 @@ test('linkedQueue returns items in order after push and pushFront', () => {
   assert.deepEqual([queue.shift(), queue.shift(), queue.size()], [4, 5, 0]);
 });
 
-test('the backlog loses no message and keeps key order under random take, done and putBack calls', () => {
+test('the backlog loses no message and keeps per-key order under random deliveries, acks and nacks', () => {
   const step = fc.record({
     act: fc.constantFrom('add' as const, 'take' as const, 'done' as const, 'back' as const, 'wait' as const),
     key: fc.constantFrom('', 'a', 'b'),
@@ -122,7 +122,7 @@ test('the backlog loses no message and keeps key order under random take, done a
             serials.toSorted((x, y) => x - y),
           );
           const finished = [...done].filter((entry) => entry.message.orderingKey === key).length;
-          // A run must start with the earliest unfinished message of its key.
+          // A batch must start with the earliest unfinished message of its ordering key.
           const [first] = serials;
           if (first !== undefined) {
             assert.equal(order.get(key)?.indexOf(first), finished - skipped(key, first));

@@ -1,13 +1,13 @@
 /**
  * The messages of one subscription that are waiting for delivery, with the rules for ordering keys:
  *
- * - The messages of one ordering key form a line. A line is delivered in batches called runs, each to one consumer.
- *   The next run starts when no message of the previous run is outstanding.
- * - If a message is put back, all later outstanding messages of its run are put back too, which restores the order.
+ * - The messages of one ordering key form a queue (`line`). It is delivered in batches, each to one consumer. The next
+ *   batch starts when no message of the previous batch is outstanding.
+ * - If a message is put back, all later outstanding messages of its batch are put back too, which restores the order.
  *   The caller must revoke their deliveries.
- * - A line is not delivered while its first message is backing off.
+ * - A key's queue is not delivered while its first message is backing off.
  *
- * A message without an ordering key is queued individually. If it is put back, it goes to the end of the queue.
+ * A message without an ordering key is queued individually. If it is put back, it goes to the end of the backlog.
  */
 import { createAlarm, type Alarm, type Deadlines } from './deadlines.ts';
 import { linkedQueue, type LinkedQueue } from './linked-queue.ts';
@@ -37,7 +37,7 @@ export type UnackedMessage = Readonly<
   { stored: StoredMessage } & Pick<Entry, 'failures' | 'countedFailures'>
 >;
 
-/** A backoff alarm and the `Deadlines` in which it is set. */
+/** The timer that ends a backoff, and the scheduler in which that timer is set. */
 type Backoff = { readonly alarm: Alarm; setIn: Deadlines | undefined };
 
 type OrderingKeyQueue = {
@@ -59,8 +59,8 @@ export type ConsumerCapacity = Readonly<{
   /** Take at most one message per ordering key at a time. */
   oneOfAKey: boolean;
   /**
-   * The number of messages after which the next consumer gets its turn. This limit does not split a run of one ordering
-   * key.
+   * The number of messages after which the next consumer gets its turn. This limit does not split a batch of messages
+   * with the same ordering key.
    */
   turn: number;
 }>;
@@ -104,7 +104,7 @@ export function createBacklog(ordered: boolean): Backlog {
     lines.set(key, line);
     return line;
   };
-  /** Queues the line if it can be delivered, or deletes it if it is empty. */
+  /** Marks an ordering key's queue as ready if it can be delivered, or deletes the queue if it is empty. */
   const requeueOrDelete = (line: OrderingKeyQueue): void => {
     if (line.outstanding.size > 0 || line.queued || line.backoff.alarm.index >= 0) return;
     if (line.waiting.size() === 0) {
@@ -115,7 +115,7 @@ export function createBacklog(ordered: boolean): Backlog {
     }
   };
   const scheduleBackoff = (backoff: Backoff, { at, among }: RedeliveryTime): void => {
-    // The line may already be backing off on a different clock, so remove the old alarm first.
+    // The ordering key may already be backing off on a different clock, so remove the old alarm first.
     backoff.setIn?.remove(backoff.alarm);
     backoff.setIn = among;
     among.set(backoff.alarm, at);

@@ -62,8 +62,8 @@ export type Delivery = Readonly<{
   restore(unacked: readonly UnackedMessage[], acked: Set<StoredMessage>): Steps;
   outstanding(): number;
   /**
-   * Counts the work that a clock move must wait for, such as leases in their grace period and messages that were just
-   * nacked.
+   * Counts the work that must finish before the clock can be advanced further, such as leases in their grace period and
+   * messages that were just nacked.
    */
   awaited(): number;
   backlog(): number;
@@ -261,7 +261,8 @@ export function createDelivery(
     },
     dispatch,
     join(consumer) {
-      // A client that starts pulling after a publish has already received the publish response.
+      // Make pending messages available first, because a client that starts pulling after a publish has already
+      // received the publish response.
       admitPending();
       consumers.push(consumer);
       dispatch();

@@ -102,7 +102,7 @@ test('publish, get and list calls do not reset the expiration timer', async (t) 
   await isGone(server);
 });
 
-test('a shortened ttl is measured from the time of the update', async (t) => {
+test("a subscription's shortened ttl is measured from the time of the update", async (t) => {
   const server = await started(t, { expirationPolicy: null });
   server.clock.advance(20 * DAY_MS);
   const subscription = { name, expirationPolicy: { ttl: { seconds: 86_400 } } };
@@ -197,7 +197,7 @@ test("an expired subscription's name can be reused, and the new subscription sta
   await config(server);
 });
 
-test('expiration sets no timer, so runUntilIdle does not advance the clock to the expiry', async (t) => {
+test('subscription expiration sets no timer, so runUntilIdle does not jump to the expiry time', async (t) => {
   const clock = movableClock(async () => {});
   t.after(() => clock.close());
   clock.freeze();

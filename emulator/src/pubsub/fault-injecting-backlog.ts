@@ -46,7 +46,9 @@ function withDeliveryFaults(
   const held = new Set<HeldBackMessage>();
   /** Messages whose fault has been applied. They are delivered before any other message. */
   const dueEntries: Entry[] = [];
-  /** Delayed messages that were put back into their line. The fault rules are not applied to them again. */
+  /**
+   * Delayed messages that were put back into their ordering key's queue. The fault rules are not applied to them again.
+   */
   const decided = new WeakSet<Entry>();
 
   function hold(entry: Entry, left: number, ms: number): void {
@@ -131,7 +133,7 @@ function withDeliveryFaults(
         ? backlog.take(capacity, isStale)
         : take(capacity, isStale);
     },
-    // A duplicate has no line, so `done` has no effect for it.
+    // A duplicate is in no ordering key's queue, so `done` has no effect for it.
     done: backlog.done,
     putBack: (entry, until) => (entry.isCopy ? [] : backlog.putBack(entry, until)),
     size: () => backlog.size() + held.size + dueEntries.length,

@@ -58,7 +58,7 @@ function taking(messages: number): Consumer & { readonly leases: Lease[] } {
   };
 }
 
-test('Delivery.look reports each message as ready, in flight, backing off or blocked by its key', () => {
+test('inspecting a subscription shows each message as ready, in flight, backing off or blocked by its key', () => {
   const { clock, delivery, publish, states, ended } = subscription();
   for (const [id, key] of [
     ['a', 'k'],
@@ -82,7 +82,7 @@ test('Delivery.look reports each message as ready, in flight, backing off or blo
   assert.deepEqual([states(), ended], [['a backing off 1', 'b behind its key 0'], ['c acknowledged pull']]);
 });
 
-test('calling Delivery.look does not affect later deliveries', () => {
+test("inspecting a subscription's messages does not affect later deliveries", () => {
   const run = (looks: number): readonly string[] => {
     const { clock, delivery, publish, states } = subscription();
     const consumer = taking(1);

@@ -43,7 +43,7 @@ async function fixture(t: TestContext, streams = true): Promise<Fixture> {
 const attempts = (received: readonly ReceivedMessage[]): readonly number[] =>
   received.map(({ deliveryAttempt }) => deliveryAttempt);
 
-test('a clock move pauses at an ack deadline and continues when the ack arrives', async (t) => {
+test('advancing the clock pauses at an ack deadline and continues when the ack arrives', async (t) => {
   const { clock, received, publish, ack, server } = await fixture(t);
   await publish('orders', message('a'));
   await until(() => received.length === 1);
@@ -59,7 +59,7 @@ test('a clock move pauses at an ack deadline and continues when the ack arrives'
   );
 });
 
-test('without an ack, each clock move expires one lease and counts no delivery attempt', async (t) => {
+test('without an ack, each clock.advance() expires one lease and counts no delivery attempt', async (t) => {
   const { clock, real, received, publish, server } = await fixture(t);
   await publish('orders', message('a'));
   for (let moves = 1; moves <= 6; moves += 1) {
@@ -82,7 +82,7 @@ test('without an ack, each clock move expires one lease and counts no delivery a
   assert.deepEqual(attempts(received).slice(7), [2, 3]);
 });
 
-test('a clock move waits only once for a client that sends no acks', async (t) => {
+test('advancing the clock waits only once for a client that sends no acks', async (t) => {
   const { clock, real, received, publish, server } = await fixture(t);
   await publish('orders', message('a'));
   await until(() => received.length === 1);
@@ -97,7 +97,7 @@ test('a clock move waits only once for a client that sends no acks', async (t) =
   await until(() => received.length === 4);
 });
 
-test('a clock move keeps waiting for a client that is still acking, up to a maximum time', async (t) => {
+test('advancing the clock keeps waiting for a client that is still acking, up to a maximum time', async (t) => {
   const { clock, real, received, publish, ack, server } = await fixture(t);
   await publish('orders', ...Array.from({ length: 8 }, () => message('a')));
   await until(() => received.length === 8);
@@ -118,7 +118,7 @@ test('a clock move keeps waiting for a client that is still acking, up to a maxi
   );
 });
 
-test('a lease still gets its grace period if a clock move ends just before the deadline', async (t) => {
+test('a client still gets time to ack if the clock is advanced to just before the ack deadline', async (t) => {
   const { clock, real, received, publish, ack, server } = await fixture(t);
   await publish('orders', message('a'), message('b'));
   await until(() => received.length === 2);
@@ -131,7 +131,7 @@ test('a lease still gets its grace period if a clock move ends just before the d
   assert.deepEqual(attempts(received), [1, 1, 1]);
 });
 
-test('a lease that has had its full deadline in real time expires at once and counts as an attempt', async (t) => {
+test('advancing the clock expires a lease at once if its ack deadline has also passed in real time', async (t) => {
   const { clock, real, received, publish } = await fixture(t);
   clock.freeze();
   await publish('orders', message('a'));
@@ -142,7 +142,7 @@ test('a lease that has had its full deadline in real time expires at once and co
   assert.deepEqual(attempts(received), [1, 2]);
 });
 
-test("a clock move that expires a unary pull's lease counts as a delivery attempt", async (t) => {
+test("advancing the clock past a unary pull's ack deadline counts as a delivery attempt", async (t) => {
   const { clock, real, publish, pull, server } = await fixture(t, false);
   clock.freeze();
   await publish('orders', message('a'));

@@ -59,7 +59,10 @@ export function createLeaseGrace(clock: Clock, ports: LeaseGracePorts): LeaseGra
   const realClock = moves?.real ?? clock;
   const graceTimers = new Map<Lease, Cancel>();
   const lastResponseMs = new WeakMap<Consumer, number>();
-  /** The move in which a wait for this client timed out. Its other leases get no grace period during that move. */
+  /**
+   * For each client, the clock move during which its grace period ran out. The client's other leases get no grace
+   * period during that move.
+   */
   const timedOutInMove = new WeakMap<Consumer, Move>();
   const expiredInMove = new WeakMap<Entry, Move>();
 
