@@ -36,7 +36,7 @@ test('deeply nested data is rejected before it reaches the schema', async () => 
   });
 });
 
-test('a large integer that round-trips as a number is passed as the type that each field accepts', async () => {
+test("validateBody passes a large integer as a bigint or a number, whichever the schema's field accepts", async () => {
   const digits = '820982911946154500';
   const fields = [
     [z.coerce.bigint(), BigInt(digits)],

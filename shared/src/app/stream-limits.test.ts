@@ -24,7 +24,7 @@ function setUp(handle: Handler) {
 const isUncountedRetry = (outcome: Outcome): boolean =>
   outcome.kind === 'retry' && !countsAsAttempt(outcome.error);
 
-test('held messages wait for a slot, and a hung handler frees its slot at the timeout', async () => {
+test("streamLimits queues messages beyond its concurrency, and frees a hung handler's slot at the timeout", async () => {
   const { clock, starts, run } = setUp(async ({ id }) => {
     await sleep(clock, id === 'hung' ? 50_000 : 1_000);
     return ack();
@@ -34,7 +34,7 @@ test('held messages wait for a slot, and a hung handler frees its slot at the ti
   assert.deepEqual(starts, { a: 0, delayed: 0, hung: 1_000, b: 3_000, c: 51_000, d: 52_000 });
 });
 
-test('a held message is aborted after handlerTimeout and uses no attempt', async () => {
+test('streamLimits aborts a handler after handlerTimeout, and the retry does not count as an attempt', async () => {
   const { clock, run } = setUp(async (_message, { signal }) => {
     await sleep(clock, 50_000, signal);
     throw new Error('The request was aborted.');
@@ -43,7 +43,7 @@ test('a held message is aborted after handlerTimeout and uses no attempt', async
   assert.equal(clock.monotonic(), 2_000);
 });
 
-test('a message that waits for a slot does not start after an abort or stop()', async () => {
+test('streamLimits does not start a queued message after its signal aborts or stop() is called', async () => {
   const { clock, limits, starts, run } = setUp(async () => (await sleep(clock, 1_000), ack()));
   const lease = new AbortController();
   const outcomes = Promise.all([run('a'), run('b', { signal: lease.signal }), run('c')]);

@@ -20,7 +20,7 @@ test('keyedBatch groups items that arrive during a run, and runs other keys inde
   assert.equal(await clock.until(ask('a', 5)), 10);
 });
 
-test('a failed run rejects only its own items', async () => {
+test('if a keyedBatch run fails, only the items in that batch are rejected', async () => {
   const clock = virtualClock();
   const ask = keyedBatch<number, string>({
     async run(_key, items) {
@@ -33,7 +33,7 @@ test('a failed run rejects only its own items', async () => {
   assert.deepEqual([first.status, second.status], ['rejected', 'fulfilled']);
 });
 
-test('a run takes no more items than the fitting option allows', async () => {
+test('keyedBatch limits each batch to the size that its fitting callback returns', async () => {
   const clock = virtualClock();
   const sizes: number[] = [];
   const ask = keyedBatch<number, true>({
@@ -48,7 +48,7 @@ test('a run takes no more items than the fitting option allows', async () => {
   assert.deepEqual(sizes, [1, 2, 2, 1]);
 });
 
-test('a result that is still pending does not delay the next run', async () => {
+test('keyedBatch starts the next batch without waiting for the promises that a batch returned as results', async () => {
   const clock = virtualClock();
   const begun: number[] = [];
   const ask = keyedBatch<number, number>({
@@ -62,7 +62,7 @@ test('a result that is still pending does not delay the next run', async () => {
   assert.equal(begun[0], begun[1]);
 });
 
-test('a run can resolve its own and queued items before it ends', async () => {
+test('a keyedBatch run can resolve running and queued items before the run ends', async () => {
   const clock = virtualClock();
   const runs: (readonly number[])[] = [];
   const ask = keyedBatch<number, 'served'>({

@@ -24,7 +24,7 @@ test("unlessAborted returns the work's result, or rejects when the signal aborts
   await assert.rejects(never, /lease lost/);
 });
 
-test('calls share one time budget, and no call starts after it is used up', async () => {
+test('calls made through budget() share one timeout, and no call starts after it expires', async () => {
   const clock = virtualClock();
   const within = budget(clock, 100, () => new Error('too slow'));
   await clock.until(within(() => sleep(clock, 60)));

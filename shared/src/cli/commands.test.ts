@@ -45,7 +45,7 @@ test('every help page is at most 100 columns wide and has an example that parses
   }
 });
 
-test('the help of a group lists its commands, except the deprecated ones', () => {
+test('the help of a command group lists its commands, except deprecated commands', () => {
   for (const { name } of listed.filter((entry) => entry.name.includes(' ')))
     assert.match(helpOf(name.split(' ')[0]!), new RegExp(`^  ${name} `, 'm'));
   for (const group of ['', 'outbox', 'orders']) assert.doesNotMatch(helpOf(group), /\borders\b|troubled/);

@@ -27,7 +27,7 @@ test('a bulk change prints its plan and an apply command, and exits with code 3'
   assert.deepEqual([applied.exitCode, world.effects.length], [0, 20]);
 });
 
-test('with --yes, a plan whose canary fails exits with code 1', async () => {
+test('a bulk relaunch with --yes exits with code 1 if its first trial message fails', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'a');
@@ -60,7 +60,7 @@ test('an invalid desk command line is rejected before any store is read', () => 
   assert.throws(() => read('dead-letters', 'relaunch', '--rate', '501'), /rate is 501\. Expected: .* to 500/);
 });
 
-test('after an empty relaunch draft, the printed commands edit and relaunch the dead letter', async () => {
+test('if a dead letter is invalid and cannot be relaunched, desk prints commands that edit and relaunch it', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { delay: 'soon' });
   const { printed } = await run(world, 'dead-letters relaunch --consumer shop');
@@ -78,7 +78,7 @@ test('for a stream with a gap, desk prints the commands to fill or skip it', asy
   assert.match((await run(world, 'streams repair k')).printed, /streams fill k .*\n.*streams skip k/);
 });
 
-test('the printed commands recover skipped dedupId conflicts and run each message once', async () => {
+test('desk prints commands that relaunch messages skipped for a dedupId conflict, and each runs once', async () => {
   const world = deskWorld();
   for (const key of ['a', 'b'])
     for (const sequence of ['1', '2'])
@@ -94,7 +94,7 @@ test('the printed commands recover skipped dedupId conflicts and run each messag
   assert.deepEqual(world.effects.toSorted(), ['a1', 'a2', 'b1', 'b2']);
 });
 
-test('the printed schedules move command has a DURATION placeholder', async () => {
+test('schedules list prints a "schedules move" command that works once DURATION is filled in', async () => {
   const world = deskWorld();
   await world.publish('shop', 'a', { scheduleKey: 'k', delay: '3600' });
   const [, move = ''] = /desk (schedules move .*)/.exec(

@@ -38,7 +38,7 @@ let made = 0;
 const fresh = (): string => `account-${process.pid}-${Date.now()}-${(made += 1)}`;
 
 export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderTest<Tx>>): void {
-  describe(`the inbox contract, ${name}`, () => {
+  describe(`${name} satisfies the inbox store contract`, () => {
     let subject: InboxUnderTest<Tx>;
     let store: InboxStore<Tx>;
     before(async () => {
@@ -100,7 +100,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test("transact rethrows an attempt's error and commits nothing", async () => {
+    test('if its callback throws, transact rethrows the error and commits nothing', async () => {
       const account = fresh();
       const first = await claimed(store, request());
       const thrown = new Error('handler');
@@ -134,7 +134,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.equal((await store.claim(request({ key }))).kind, 'duplicate');
     });
 
-    test('a claim can commit only with its current revision, even after it has expired', async () => {
+    test('transact accepts an expired claim, but rejects a claim whose revision is out of date', async () => {
       const account = fresh();
       const first = await claimed(store, request({ leaseMs: SHORT_MS }));
       await subject.pass(SHORT_MS * 2);
@@ -203,7 +203,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
     });
 
     for (const outcome of [retry(new Error('later')), deadLetter(new PermanentError('BAD', 'never'))]) {
-      test(`a ${outcome.kind} outcome drops the writes and releases the claim immediately`, async () => {
+      test(`if the handler returns ${outcome.kind}, the inbox drops its writes and releases the claim at once`, async () => {
         const account = fresh();
         const { deliver, runs } = working(async (_message, { transaction, afterCommit }) => {
           await deposit(transaction, account);
@@ -253,7 +253,7 @@ export function inboxContract<Tx>(name: string, start: () => Promise<InboxUnderT
       assert.deepEqual(committed.toSorted(), ['x', 'y']);
     });
 
-    test('returned messages are published once after the commit, with distinct dedupIds', async () => {
+    test('messages that a handler returns are published once after the commit, with distinct dedupIds', async () => {
       const account = fresh();
       const publisher = memoryPublisher();
       const { deliver } = working(

@@ -17,7 +17,7 @@ const SHORT_MS = 150;
 const LONG_MS = 60_000;
 
 export function claimStoreContract(name: string, start: () => Promise<ClaimStoreUnderTest>): void {
-  describe(`the claim store contract, ${name}`, () => {
+  describe(`${name} satisfies the claim store contract`, () => {
     let subject: ClaimStoreUnderTest;
     let store: ClaimStore;
     before(async () => {
@@ -39,7 +39,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.deepEqual(kinds, ['claimed', ...Array<string>(15).fill('inProgress')]);
     });
 
-    test('a running claim is in progress for every other delivery, whatever its data', async () => {
+    test('claim returns inProgress while another owner holds the key, even for different message data', async () => {
       const key = newKey();
       await claimed(store, request({ key }));
       for (const fingerprint of ['A', 'B']) {
@@ -48,7 +48,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       }
     });
 
-    test('a completed record is a duplicate for the same data and a conflict for other data', async () => {
+    test('claiming a completed key returns duplicate for the same message data and conflict for other data', async () => {
       const key = newKey();
       const { held } = await claimed(store, request({ key, fingerprint: 'A', messageId: '17' }));
       assert.equal(await store.complete(held), 'completed');
@@ -91,7 +91,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await claimed(store, request({ key }))).recovered, true);
     });
 
-    test('an owner that retakes its own expired claim is not reported as a recovery', async () => {
+    test('claim does not set the recovered flag if an owner reclaims its own expired key', async () => {
       const asked = request({ leaseMs: SHORT_MS });
       await claimed(store, asked);
       await subject.pass(SHORT_MS * 2);
@@ -175,7 +175,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.fail('no claim was adopted');
     });
 
-    test('after a lost renewal reply, the next renewal succeeds and returns the applied nonce', async () => {
+    test('an owner can renew its claim again after the reply to an earlier renewal was lost', async () => {
       const { held } = await claimed(store, request());
       await store.renew(held, 1);
       const second = await store.renew(held, 2);
@@ -223,7 +223,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       assert.equal((await store.claim(request({ key: asked.key, fingerprint: 'B' }))).kind, 'conflict');
     });
 
-    test('O1: an unfinished claim with other data is in progress until it expires, not a conflict', async () => {
+    test('O1: claim returns no conflict for an unfinished claim with other data, and succeeds once it expires', async () => {
       for (const [leaseMs, kind] of [
         [LONG_MS, 'inProgress'],
         [SHORT_MS, 'claimed'],
@@ -237,7 +237,7 @@ export function claimStoreContract(name: string, start: () => Promise<ClaimStore
       }
     });
 
-    test('an unrecognised record cannot be claimed, renewed, completed or released', async () => {
+    test('a stored record in an unknown format cannot be claimed, renewed, completed or released', async () => {
       const { held } = await claimed(store, request({ mayTakeOver: false }));
       await store.release(held);
       for (const { what, plant } of subject.plantUnrecognised ?? []) {

@@ -31,7 +31,7 @@ export function recordsContract(name: string, make: () => Records): void {
     assert.equal(await records.get('plans', 'b'), undefined);
   });
 
-  test(`${name}: an update keeps the record's bytes and replaces its index keys`, async () => {
+  test(`${name}: updating a record keeps its binary data and replaces its index keys`, async () => {
     const records = make();
     const bytes = Buffer.from([0, 255]);
     await records.commit([write('a', 'absent', { bytes, keys: { byKey: 'k' } })]);

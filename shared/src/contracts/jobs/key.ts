@@ -47,7 +47,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.equal((await claim(job.role)).length, 2);
   });
 
-  test('T20: submitting a keyed job again after an unknown outcome returns "repeated"', async () => {
+  test('T20: submitting a job again with the same key returns "repeated" and creates no second job', async () => {
     const { store } = opened();
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID() };
     const [first] = await store.submit([job]);
@@ -68,7 +68,7 @@ export function keyContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit): v
     assert.deepEqual(claimed?.payload, { scene: 1 });
   });
 
-  test('T14: a key returns "repeated" in every job state, and is free a week after the job ends', async () => {
+  test('T14: enqueueing a used key returns "repeated" in every job state, until a week after the job ends', async () => {
     const job = { role: roleOf(), kind: 'k', payload: 1, key: randomUUID(), maxAttempts: 1 };
     const id = idOf(await one(job));
     const says = async (state: string): Promise<void> =>

@@ -56,7 +56,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(keysOf(await atOnce(role, limits)), ['a']);
   });
 
-  test('T35: a key at its limit does not block the jobs of other keys', async () => {
+  test('T35: a limitKey at its concurrency limit does not block the jobs of other keys', async () => {
     const role = roleOf();
     const limits = { running: 4, runningPerKey: 1 };
     await enqueue(...ofKey(role, 'crowd', 300));
@@ -67,7 +67,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     assert.deepEqual(await within(role, limits), []);
   });
 
-  test('T35: a suspect job counts against runningPerKey, and waits if its key is at the limit', async () => {
+  test('T35: a job that is rerun after a crash is subject to runningPerKey like any other job', async () => {
     const role = roleOf();
     const limits = { runningPerKey: 1 };
     const keyed = { role, kind: 'k', limitKey: 'a' };
@@ -151,7 +151,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     });
   });
 
-  test("T35: a role at its limit does not keep another role's keys from being claimed", async () => {
+  test('T35: a role at its concurrency limit does not prevent claiming the jobs of another role', async () => {
     const [narrow, wide] = [roleOf(), roleOf()];
     for (const role of [narrow, wide])
       await enqueue(...['a', 'b', 'c', 'd'].flatMap((key) => ofKey(role, key, 1)));
@@ -165,7 +165,7 @@ export function limitsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobKit)
     );
   });
 
-  test('T27: suspect jobs are claimed by priority, with or without limits', async () => {
+  test('T27: jobs whose worker crashed are reclaimed in priority order, with or without concurrency limits', async () => {
     const [free, limited] = [roleOf(), roleOf()];
     for (const role of [free, limited]) {
       for (const priority of [0, 9] as const) await enqueue(...jobs(role, 1, { priority }));

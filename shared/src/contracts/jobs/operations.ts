@@ -86,7 +86,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.ok((await opened().store.look()).ready >= 1);
   });
 
-  test('vitals reports the backlog and pick-up time from the log and the samples', async () => {
+  test('vitals() reports the current and mean job backlog and the 95th-percentile wait for a worker', async () => {
     await opened().store.tidy();
     const vitals = await opened().store.vitals(3_600_000);
     assert.ok(vitals.backlog >= 0 && (vitals.pickUpP95Ms ?? -1) >= 0);
@@ -131,7 +131,7 @@ export function operationsContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: Job
     assert.ok(longestWaitMs - before.longestWaitMs > 7_000_000, `${longestWaitMs} ms`);
   });
 
-  test('a payload is returned after a JSON round trip, and each reader gets its own copy', async () => {
+  test("a job's payload is stored as JSON, and changing a returned payload does not affect later reads", async () => {
     const spoil = (payload: unknown): void => {
       assert.deepEqual(payload, ['1970-01-01T00:00:00.000Z', null, {}]);
       (payload as unknown[]).pop();

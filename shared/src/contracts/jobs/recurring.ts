@@ -33,7 +33,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
       log: silent,
     }).pass();
 
-  test("a recurrence starts at the store's time, which is the same for every process", async () => {
+  test("a new recurring job starts at the store's current time, and every process reads that same start", async () => {
     const ids = [idOf(), idOf(), { ...idOf(), cron: '@daily UTC' }];
     const first = await opened().store.recurrences(ids);
     assert.equal(first.madeMs.length, 3);
@@ -83,7 +83,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.deepEqual([await payloads(id.role), await madeMs(id)], [[], fromMs]);
   });
 
-  test('T34: missed due times follow the missed policy and are enqueued once across processes', async () => {
+  test('T34: a recurring job\'s "missed" option enqueues none, one or all of its missed runs, without duplicates', async () => {
     const { nowMs } = await opened().store.recurrences([]);
     // The next due time is about half an hour away, so no job becomes due during the test.
     const minute = (new Date(nowMs).getUTCMinutes() + 30) % 60;
@@ -106,7 +106,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     for (const one of all) assert.equal((await pass(one)).size, 0);
   });
 
-  test("T33: the job key prevents a duplicate if the store has lost a recurrence's position", async () => {
+  test('T33: a recurring job is not enqueued twice for one due time, even if its stored progress is lost', async () => {
     const role = roleOf();
     const id = { role, name: 'hourly', cron: 'x' };
     const key = keyOf(id, Date.UTC(2030, 0));
@@ -119,7 +119,7 @@ export function recurringContract<Tx>(opened: () => JobsUnderTest<Tx>, kit: JobK
     assert.deepEqual(await payloads(role), [1]);
   });
 
-  test('T34: a due time whose payload function throws is retried without blocking later due times', async () => {
+  test("T34: if a recurring job's payload function throws, that run is retried and later runs are enqueued", async () => {
     const { nowMs } = await opened().store.recurrences([]);
     const cron = `${(new Date(nowMs).getUTCMinutes() + 30) % 60} * * * *`;
     let broken: number | undefined = 1;

@@ -13,7 +13,7 @@ import { recurringContract } from './recurring.ts';
 export type { JobsUnderTest } from './kit.ts';
 
 export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTest<Tx>>): void {
-  describe(`the job contract, ${name}`, () => {
+  describe(`${name} satisfies the job store contract`, () => {
     let subject: JobsUnderTest<Tx>;
     let store: JobStore<Tx>;
     before(async () => {
@@ -196,7 +196,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual((await store.dead({ role: failed.role, limit: 1 })).items[0]?.reason, ERROR);
     });
 
-    test('an uncounted failure or a release does not use up an attempt', async () => {
+    test('a job keeps its attempt number if it is released or its failure is marked as not counting', async () => {
       const { id, token, role } = await running({ maxAttempts: 1 });
       assert.deepEqual(await settle({ id, token }, fail(0, false)), { kind: 'settled', state: 'ready' });
       const [second] = await claim(role);
@@ -207,7 +207,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.ok(BigInt(third!.token) > BigInt(second!.token));
     });
 
-    test('consecutive uncounted failures show in the vitals, and a counted failure resets them', async () => {
+    test('vitals() reports a job as failing after five consecutive failures that use up no attempt', async () => {
       const failing = async (): Promise<number> => (await store.vitals(60_000)).failing ?? 0;
       const others = await failing();
       let job = await running({ maxAttempts: 3 });
@@ -240,7 +240,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual([dead.get(crashed.id), dead.has(finished.id)], [[crashed.role, 'k', 1], false]);
     });
 
-    test('T10: a claim takes at most one suspect job, and none with suspect: false', async () => {
+    test('T10: a claim takes at most one job whose worker crashed, and none with suspect: false', async () => {
       const role = roleOf();
       await enqueue(...[1, 2, 3].map((payload) => ({ role, kind: 'k', payload })));
       assert.equal((await claim(role)).length, 3);
@@ -259,7 +259,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.equal((await claim(role)).length, 1, 'another process takes the next one');
     });
 
-    test('T15: a repeated completion adds no second log row or message', async () => {
+    test('T15: completing a job twice writes one log row and publishes its message once', async () => {
       const { id, token, role } = await running();
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'settled', state: 'done' });
       assert.deepEqual(await settle({ id, token }, { kind: 'done' }), { kind: 'already', state: 'done' });
@@ -280,7 +280,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.deepEqual(await settle(failed, fail(9_000)), { kind: 'already', state: 'waiting' });
     });
 
-    test('a completion commits the writes, the messages and the next jobs atomically', async () => {
+    test('completing a job commits its writes, outgoing messages and follow-up jobs atomically', async () => {
       const next = roleOf();
       const run = await running();
       const key = randomUUID();
@@ -317,7 +317,7 @@ export function jobsContract<Tx>(name: string, start: () => Promise<JobsUnderTes
       assert.ok((await subject.published()).includes(text));
     });
 
-    test('T16: a release after a completion has no effect', async () => {
+    test('T16: releasing a completed job does not make it claimable again', async () => {
       const run = await running();
       await settle(run, { kind: 'done' });
       assert.deepEqual(await settle(run, { kind: 'released' }), { kind: 'already', state: 'done' });

@@ -40,7 +40,7 @@ export function latestStoreContract(
     return { id: latestRecordId('consumer', key), send };
   };
 
-  void describe(`the newest-wins contract, ${name}`, () => {
+  void describe(`${name} satisfies the store contract of the latest() middleware`, () => {
     void test('only one concurrent write to a revision is applied, and fencing tokens increase', async () => {
       const { id } = newKey();
       let revision: string | undefined;
@@ -94,7 +94,7 @@ export function latestStoreContract(
       assert.equal(await store.read(id), undefined);
     });
 
-    void test('a failed version makes older versions stale, and can rerun with repaired data', async () => {
+    void test("after a version's handler fails, older versions are stale and that version can rerun with new data", async () => {
       const { send } = newKey();
       assert.match(await send('2', async () => retry(new Error('down'))), /^retry/);
       assert.equal(await send('1'), 'stale');
@@ -102,7 +102,7 @@ export function latestStoreContract(
       assert.equal(await send('2', undefined, 'repaired'), 'handled');
     });
 
-    void test('while a version is running, older versions are acknowledged and the rest are retried', async () => {
+    void test('while a version is being handled, older versions are acked and equal or newer versions are retried', async () => {
       const { id, send } = newKey({ waitBudget: '0s' });
       await store.write(id, aRecord(), undefined);
       assert.equal(await send('4'), 'stale');

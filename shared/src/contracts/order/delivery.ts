@@ -19,7 +19,7 @@ import type { StreamRef } from '../../order/stream-store.ts';
 const SOURCE = 'projects/p/subscriptions/s';
 
 export function deliveryContract(name: string, open: () => Promise<OpenedStreams>): void {
-  suite(`in-order delivery over the stream store: ${name}`, () => {
+  suite(`orderedDelivery delivers messages in order with the stream store ${name}`, () => {
     const clock = systemClock();
     let opened: OpenedStreams;
     before(async () => {

@@ -17,7 +17,7 @@ const FRESH = newStreamState(1);
 const LEASE = { owner: 'me', lengthMs: 5_000, to: 1 };
 
 export function streamStoreContract(name: string, open: () => Promise<OpenedStreams>): void {
-  suite(`stream store: ${name}`, () => {
+  suite(`${name} satisfies the stream store contract`, () => {
     const clock = systemClock();
     let opened: OpenedStreams;
     before(async () => {
@@ -94,7 +94,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.deepEqual(found, wanted);
     });
 
-    test('hold adds messages without a version check, and counts each message once', async (context) => {
+    test("hold() stores early messages without checking the stream's version, and counts each message once", async (context) => {
       const { hold } = store();
       if (hold === undefined) return context.skip('the store has no hold method');
       const ref = newStream();
@@ -131,7 +131,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       );
     });
 
-    test('a lease expires its length after the commit, by the clock that reads report', async () => {
+    test("a stream's lease expires lengthMs after the commit that took it, by the store's clock", async () => {
       const ref = newStream();
       const sent = await store().read(ref);
       const version = await commit(ref, undefined, { lease: LEASE });
@@ -148,7 +148,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await stateOf(ref))?.lease, null);
     });
 
-    test('each commit checks the version and returns a greater one, the update time in microseconds', async () => {
+    test('commit rejects an outdated stream version, and otherwise returns a greater version', async () => {
       const ref = newStream();
       const first = await commit(ref, undefined, { last: 1 });
       const second = await commit(ref, first, { held: 1 }, { create: [heldAs(3)] });
@@ -170,7 +170,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await store().read(ref)).version, version);
     });
 
-    test('a commit advances the version even if the held count stays the same', async () => {
+    test("replacing a held message changes the stream's version, although the number of messages is the same", async () => {
       const ref = newStream();
       let version = await commit(ref, undefined, { held: 1 }, { create: [heldAs(2)] });
       for (let number = 3; number < 6; number += 1) {
@@ -227,7 +227,7 @@ export function streamStoreContract(name: string, open: () => Promise<OpenedStre
       assert.equal((await store().held(ref, 1, 1))[0]?.message.length, store().maxHeldBytes);
     });
 
-    test("held returns one stream's messages in sequence order, from a start number up to a limit", async () => {
+    test("held() returns a stream's held messages in sequence order, from a start number up to a limit", async () => {
       const ref = newStream();
       const all = [10, 9, 100, 2, 2 ** 53 - 1];
       await commit(ref, undefined, { held: 5 }, { create: all.map(heldAs) });

@@ -25,7 +25,7 @@ const FREE: StreamWrite = {
 };
 
 export function outboxContract<Tx extends object>(name: string, open: () => Promise<OpenedOutbox<Tx>>): void {
-  suite(`outbox store: ${name}`, () => {
+  suite(`${name} satisfies the outbox store contract`, () => {
     let opened: OpenedOutbox<Tx>;
     before(async () => {
       opened = await open();
@@ -145,7 +145,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.deepEqual((await add(['b'], { sequenceKey: key })).numbers, [1]);
     });
 
-    test('B3: repeating a committed call returns the same sequence numbers and adds no rows', async () => {
+    test('B3: adding outbox messages again with the same ID returns the same sequence numbers and adds no rows', async () => {
       const key = randomUUID();
       const first = await add(['a', 'b'], { sequenceKey: key, id: 'order 42' });
       const again = await add(['a', 'b'], { sequenceKey: key, id: 'order 42' });
@@ -232,7 +232,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(!(await pendingRows(3)).some(({ place }) => place?.key === key));
     });
 
-    test('B1: raiseBound stores the bound and never lowers it', async () => {
+    test('B1: raiseBound increases the timestamp that bound() returns, and ignores a lower value', async () => {
       const { store } = opened;
       assert.equal(await store.bound(), 0);
       for (const [raised, expected] of [
@@ -258,7 +258,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       assert.ok(!(await pendingRows(100)).some((row) => row.id === id));
     });
 
-    test("a writer's lease on a row is reported, and only that lease can be taken over early", async () => {
+    test('a claim with fromWriter takes over an unexpired row lease only from the process that wrote the row', async () => {
       const { store } = opened;
       const bytes = encodeMessage({
         ...message('a'),
@@ -344,7 +344,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('parked rows are not pending, but their stream is pending while it is due', async () => {
+    test("while a stream's rows are set aside after a failure, pending() lists the due stream instead of them", async () => {
       const { store } = opened;
       const key = randomUUID();
       await add(['a', 'b', 'c'], { sequenceKey: key });
@@ -403,7 +403,7 @@ export function outboxContract<Tx extends object>(name: string, open: () => Prom
       );
     });
 
-    test('only the first row of a group is pending and leased, until the next row replaces it', async () => {
+    test('of the rows that one commit wrote as a group, pending() lists only the first unpublished row', async () => {
       const { store } = opened;
       const name = `${randomUUID()}.w`;
       const group = ['a', 'b', 'c'].map((text, n): Row => {

@@ -34,7 +34,7 @@ export function bytesOf(length: number): Buffer {
 }
 
 export function payloadStoreContract(name: string, start: () => Promise<PayloadStoreUnderTest>): void {
-  describe(`the payload store contract, ${name}`, () => {
+  describe(`${name} satisfies the payload store contract`, () => {
     let subject: PayloadStoreUnderTest;
     let store: PayloadStore;
     before(async () => {
@@ -94,7 +94,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       await assert.rejects(store.get({ ...ref, bytes: 1_999 }), code('PAYLOAD_DAMAGED'));
     });
 
-    test('a done payload is reported as done, not missing, even after its content is deleted', async () => {
+    test("after done(), get rejects with PAYLOAD_DONE even once the sweep has deleted the payload's content", async () => {
       await settled();
       const ref = await put(bytesOf(1_000_000), 10 * DAY_MS);
       const kept = await subject.storedBytes();
@@ -159,7 +159,7 @@ export function payloadStoreContract(name: string, start: () => Promise<PayloadS
       assert.ok(content.equals(await store.get(ref)));
     });
 
-    test('one sweep deletes many done payloads and keeps the live payload', async () => {
+    test('one sweep deletes over 100 payloads that are marked as done, and keeps a payload that is in use', async () => {
       await settled();
       const before = await subject.storedBytes();
       const refs = await Promise.all(Array.from({ length: 105 }, (_, n) => put(bytesOf(100 + n))));

@@ -18,7 +18,7 @@ import { UNUSUAL_TEXTS } from './unusual-text.ts';
 const event = (topic: string): OutgoingMessage => ({ topic, data: Buffer.from('{}'), attributes: {} });
 
 export function choreographyContract<Tx>(name: string, start: () => Promise<Ground<Tx>>): void {
-  describe(`choreography, ${name}`, () => {
+  describe(`choreographed sagas are traced and compensated with ${name}`, () => {
     let ground: Ground<Tx>;
     before(async () => {
       ground = await start();

@@ -20,7 +20,7 @@ export type RecordsUnderTest<Tx> = Readonly<{
 }>;
 
 export function stepRecordsContract<Tx>(name: string, start: () => Promise<RecordsUnderTest<Tx>>): void {
-  describe(`the contract of step records, ${name}`, () => {
+  describe(`${name} satisfies the contract for saga step records`, () => {
     let subject: RecordsUnderTest<Tx>;
     let records: StepRecords<Tx>;
     before(async () => {
@@ -100,7 +100,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.ok(Number((await look(ref))?.reply) >= counted.length);
     });
 
-    test("buffered applies a handler's writes only if it returns isKept and does not throw", async () => {
+    test("buffered() commits a callback's writes only if the callback returns isKept: true", async () => {
       const [kept, dropped, thrown] = [randomUUID(), randomUUID(), randomUUID()];
       await inTransaction(subject.inbox, async (transaction) => {
         const drops = records.buffered(transaction, async (own) => {
@@ -151,7 +151,7 @@ export function stepRecordsContract<Tx>(name: string, start: () => Promise<Recor
       assert.equal(await buffered, await fares(reading));
     });
 
-    test('an unrecognised record is rejected with UNREADABLE_STEP', async (t) => {
+    test('reading a step record in an unknown format rejects with UNREADABLE_STEP', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('nothing else writes there');
       const { ref } = aRecord();
       await subject.plantUnrecognised(ref);
