@@ -39,7 +39,7 @@ test('systemClock handles pending I/O before a timer that fires late', async (t)
   assert.deepEqual(order, ['answer', 'timer']);
 });
 
-test('a late timer can still be cancelled, and later timers fire normally', async () => {
+test('a systemClock timer that is overdue can still be cancelled before its callback runs', async () => {
   const clock = systemClock();
   const cancel = clock.after(20, () => assert.fail('it was cancelled'));
   // This cancels the late timer in the same event-loop iteration, before its callback runs.

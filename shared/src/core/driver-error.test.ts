@@ -9,7 +9,7 @@ const WRAPPERS: Readonly<Record<string, (code: string) => object>> = {
 };
 
 for (const [orm, wrap] of Object.entries(WRAPPERS)) {
-  test(`with ${orm}, contention uses no attempt, but a constraint violation does`, () => {
+  test(`a lock conflict wrapped by ${orm} does not count as a failed attempt, but a unique violation does`, () => {
     const counted = ['40001', '40P01', '55P03', '23505'].filter((code) => countsAsAttempt(wrap(code)));
     assert.deepEqual(counted, ['23505']);
   });

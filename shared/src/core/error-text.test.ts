@@ -13,7 +13,7 @@ test('the text of an error includes its causes and the members of an AggregateEr
   assert.equal(textOf(new RangeError()), 'RangeError');
 });
 
-test('a cause that the message quotes is not repeated', () => {
+test("textOf does not repeat a cause that the error's message already contains", () => {
   const cause = new TypeError('fetch failed', { cause: refusal() });
   const quoted = `Postgres: ${textOf(cause)}`;
   assert.equal(textOf(new Error(quoted, { cause })), quoted);

@@ -32,7 +32,7 @@ const answered = (code: unknown): Error =>
   Object.assign(new Error('answered'), { code, details: 'answered', metadata: {} });
 const STATUSES = Array.from({ length: 17 }, (_, status) => status);
 
-test('only gRPC statuses about the content are blamed on the message, for every service', () => {
+test('only the gRPC statuses INVALID_ARGUMENT and OUT_OF_RANGE are classified as caused by the message', () => {
   const blamed = (translated: (error: unknown) => Error): string[] =>
     STATUSES.filter((status) => faultOf(translated(answered(status))) === 'message').map(
       (status) => `${status} ${codeOf(translated(answered(status)))}`,
@@ -48,7 +48,7 @@ test('only gRPC statuses about the content are blamed on the message, for every 
   assert.deepEqual(blamed(unavailable), []);
 });
 
-test('a missing topic or queue is a transient deployment fault that uses no attempt', () => {
+test('a missing topic or queue is a TransientError that does not count as a failed attempt', () => {
   for (const error of [publishError(answered(5), 't'), translateError(answered(5), 'q')]) {
     assert.ok(error instanceof TransientError, codeOf(error));
     assert.deepEqual([faultOf(error), countsAsAttempt(error)], ['deployment', false]);
@@ -75,7 +75,7 @@ test('statusOf maps an HTTP status or network error to the matching gRPC status'
   assert.deepEqual([statusOf(new Error('x')), statusOf(undefined), statusOf('text')], [NaN, NaN, NaN]);
 });
 
-test('faultOf classifies a wrapper by its cause, and blames an unknown error on the message', () => {
+test('faultOf classifies a wrapped error by its cause, and an unknown error as caused by the message', () => {
   const denied = publishError(answered(7), 't');
   const wrapped = new TransientError('DEAD_LETTER_UNPUBLISHED', 'x', { cause: denied });
   assert.equal(faultOf(wrapped), 'deployment');
@@ -95,7 +95,7 @@ test('faultOf classifies a wrapper by its cause, and blames an unknown error on 
   }
 });
 
-test('a numeric code is a gRPC status only in an error from a gRPC client', () => {
+test('faultOf treats a numeric error code as a gRPC status only if the error comes from a gRPC client', () => {
   const thrown = (fields: object): Error => Object.assign(new Error('failed'), fields);
   const own = [
     thrown({ name: 'MongoServerError', code: 14 }),
@@ -109,7 +109,7 @@ test('a numeric code is a gRPC status only in an error from a gRPC client', () =
   assert.equal(faultOf(Object.assign(new GoogleError('failed'), { code: 14 })), 'target');
 });
 
-test('database contention in a handler uses no attempt, but an expired transaction does', () => {
+test('a write conflict or deadlock does not count as a failed attempt, but an expired transaction does', () => {
   const mongo = (code: number): Error =>
     new MongoServerError({ message: 'failed', code, errorLabels: ['TransientTransactionError'] });
   const deadlock = Object.assign(new Error('deadlock detected'), { code: '40P01', severity: 'ERROR' });
@@ -157,7 +157,7 @@ for (const [what, status] of [
   });
 }
 
-test('a failed fetch uses no attempt in a stream, but counts for jobs and retryLater', () => {
+test('a fetch network error counts as a failed attempt for jobs and retryLater, but not in ordered streams', () => {
   const failed = (code: string): Error =>
     new TypeError('fetch failed', { cause: Object.assign(new Error('failed'), { code }) });
   const countsInStream = (error: unknown): boolean => failureOf(retry(error), false).counts;

@@ -65,7 +65,7 @@ test("B25: a dead letter has the original message, the reason and the message's 
   });
 });
 
-test('a dead letter names its consumer and source, which a second failure replaces', async () => {
+test("a dead letter's consumer and source attributes are overwritten if the message fails again elsewhere", async () => {
   const first = await letterOf(message());
   assert.deepEqual(
     [first.attributes['deadLetterConsumer'], first.attributes['deadLetterSource']],

@@ -128,7 +128,7 @@ test("an overdue message skips the queue only if it is also overdue by Pub/Sub's
   assert.deepEqual([passed.length, queue.created.length], [2, 1]);
 });
 
-test("delay does not estimate Pub/Sub's clock from an assumed publish time", async () => {
+test("delay ignores a message without a real publish time when it estimates Pub/Sub's clock", async () => {
   const { clock, deliver, message, passed, queue } = stage({ skewMs: 3_600_000 });
   const aheadOfTime = new Date(clock.now() + 3_600_000);
   await deliver(message({ dedupId: 'x' }, { publishTime: aheadOfTime, assumedPublishTime: 'not set' }));

@@ -129,7 +129,7 @@ for (const [zone, offset] of Object.entries(ZONES)) {
     }
   });
 
-  test(`B22: a delay of 30 days or more gets a first task at the longest hop, with TZ=${zone}`, async () => {
+  test(`B22: for a delay of 30 days or more, the first task is scheduled 29.5 days ahead, with TZ=${zone}`, async () => {
     inZone();
     // The queue enforces its 30-day limit with its own clock, regardless of the middleware's clock.
     for (const skewMs of [0, 5_000, 20 * 3_600_000]) {

@@ -216,7 +216,7 @@ test('a redelivery leaves no second payload, and a cancellation deletes the payl
   assert.equal(target.published.length, 0);
 });
 
-test('the task of a replaced schedule marks its payload as done if the replacement failed to', async () => {
+test("if releasing a replaced schedule's payload fails, the outdated task releases it when it runs", async () => {
   for (const days of [10, 40]) {
     const { clock, payloads, target, message, deliver, dispatch, stored } = world();
     await deliver(message('1', { delay: String(days * DAY_S) }));

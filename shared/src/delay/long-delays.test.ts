@@ -94,7 +94,7 @@ test('L9: no message arrives early if one clock is ahead by an hour, a day or a 
   }
 });
 
-test('L9: a message due within 31 s of a hop boundary never arrives early despite clock skew', async () => {
+test('L9: a message delayed by about the 29.5-day task limit never arrives early despite clock skew', async () => {
   for (const beyond of [-31, -30, -22, -10, -5, -2, -1, 0, 1, 2, 5, 10, 22, 30, 31]) {
     for (const republisherMs of [-20_000, 0, 20_000]) {
       const seconds = HOP_S + beyond;

@@ -126,7 +126,7 @@ test('L9 (b): republish sleeps 5 s and creates a follow-up task if a final task 
   assert.notEqual(queue.created[0]!.name, taskFor(task).name);
 });
 
-test('L9 (b): an intermediate hop near or past the due time creates the final task without publishing', async () => {
+test('L9 (b): an intermediate task of a long delay never publishes, even if it runs after the due time', async () => {
   for (const untilDueMs of [22_000, 2_000, 0, -10_000, -86_400_000]) {
     const { answer, delayed, published, queue } = republisher();
     const dueTimeMs = START + untilDueMs;
@@ -137,7 +137,7 @@ test('L9 (b): an intermediate hop near or past the due time creates the final ta
   }
 });
 
-test('B22: a hop far from the due time creates one follow-up task 29.5 days ahead, even if run twice', async () => {
+test('B22: a task 90 days before its due time creates one follow-up task 29.5 days ahead, even if run twice', async () => {
   const { answer, clock, delayed, queue } = republisher();
   const task = delayed({ dueTimeMs: START + 90 * 86_400_000, scheduleTimeMs: START });
   await answer(task);
@@ -298,7 +298,7 @@ test('republish never logs message data or attribute values', async () => {
   assert.doesNotMatch(lines.join('\n'), /SECRET|PAYLOAD/);
 });
 
-test('lateness counts from the publish time if the due time was earlier', async () => {
+test('the logged lateMs counts from the publish time if the message was due before it was published', async () => {
   const { answer, delayed, lines } = republisher();
   await answer(delayed({ dueTimeMs: 0 }));
   assert.match(lines[0]!, /"lateMs":60000\b/);

@@ -31,7 +31,7 @@ const groups = defineSaga<Order>('groups', { version: 1 })
   .compensableGroup({ a: own('a'), b: own('b'), c: own('c') });
 
 export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): void {
-  describe(`the saga rules, ${name}`, () => {
+  describe(`sagas complete or compensate despite lost and repeated messages, with ${name}`, () => {
     let ground: Ground<Tx>;
     before(async () => {
       ground = await start();
@@ -112,7 +112,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S4: an undo that arrives before its do prevents the late do from taking effect', async () => {
+    test("S4: if a step's undo command arrives before its do command, the late do command has no effect", async () => {
       const { id, play, state } = await upTo('stock');
       const late = play.lose('do stock #1');
       await play.tickUntilSent();
@@ -126,7 +126,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S5: handling a timer tick schedules exactly one new timer', async () => {
+    test("S5: when a saga's timer fires and resends a command, exactly one new timer is scheduled", async () => {
       const { play } = await upTo('credit');
       play.lose('do credit #1');
       await play.tickUntilSent();
@@ -136,7 +136,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.ok(play.delivered().includes('ship done'));
     });
 
-    test('S5b: a tick that finds nothing due schedules the next tick', async () => {
+    test('S5b: a saga timer that fires before any step has timed out schedules the next timer', async () => {
       const { id, play } = await upTo('credit');
       await ground.pass(1_000);
       await play.deliver('do credit #1');
@@ -150,7 +150,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual(await effects(play, id), [1, 1, 1, 1]);
     });
 
-    test('S6: a tick from an outdated timer is stale and times out no step', async () => {
+    test('S6: a message from an outdated saga timer is acknowledged as stale and times out no step', async () => {
       const { id, play } = await upTo('credit');
       play.lose('do credit #1');
       const [first] = play.posted;
@@ -187,7 +187,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.equal(await play.copy(reply, { dedupId: randomUUID() }), 'stale', 'it has ended');
     });
 
-    test('S9: an unanswered pivot is withdrawn, and its late command has no effect', async () => {
+    test("S9: a saga withdraws a pivot step that never replies, and the step's late command has no effect", async () => {
       const { id, play, state } = await upTo('charge');
       const late = play.lose('do charge #1');
       await play.tickUntilSent();
@@ -259,7 +259,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), await effects(play, id)], ['compensated', [0, 0, 0, 0]]);
     });
 
-    test('S13: a compensable step repeats its stored rejection, even if it would now succeed', async () => {
+    test('S13: a step that rejected its command also rejects the resent command, even if it could now succeed', async () => {
       const { id, play, state } = await upTo('stock');
       play.refusing.add('stock');
       await play.deliver('do stock #1');
@@ -376,7 +376,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await state(), isParked(await play.instance('order', id))], ['compensated', false]);
     });
 
-    test('S19: a tick for a finished saga is stale and schedules no timer', async () => {
+    test('S19: a timer message for a finished saga is acknowledged as stale and schedules no new timer', async () => {
       const { id, play } = await upTo('credit');
       await play.flow();
       const before = await play.instance('order', id);
@@ -384,7 +384,7 @@ export function sagaRules<Tx>(name: string, start: () => Promise<Ground<Tx>>): v
       assert.deepEqual([await play.instance('order', id), play.posted.length], [before, 0]);
     });
 
-    test('S20: the sweep replaces an overdue timer, whose late tick is then stale', async () => {
+    test("S20: the saga sweep replaces an overdue timer, and the old timer's late message is ignored as stale", async () => {
       const { play } = await upTo('credit');
       play.lose('do credit #1');
       const late = play.lose('tick 1');

@@ -16,7 +16,7 @@ export type SagasUnderTest<Tx> = Readonly<{
 }>;
 
 export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUnderTest<Tx>>): void {
-  describe(`the saga store contract, ${name}`, () => {
+  describe(`${name} satisfies the saga store contract`, () => {
     let subject: SagasUnderTest<Tx>;
     let store: SagaStore<Tx>;
     before(async () => {
@@ -107,7 +107,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal((await store.read(instance.ref)).instance, undefined);
     });
 
-    test("due pages through one consumer's due instances, oldest first in each shard", async () => {
+    test("due() pages through one consumer's overdue saga instances, oldest first in each shard", async () => {
       const consumer = randomUUID();
       const { nowMs } = await store.read(refOf(consumer));
       const ids: string[] = [];
@@ -172,7 +172,7 @@ export function sagaStoreContract<Tx>(name: string, start: () => Promise<SagasUn
       assert.equal((await listed({})).length, 7);
     });
 
-    test('an unrecognised record is rejected with UNREADABLE_SAGA', async (t) => {
+    test('reading a saga record in an unknown format rejects with UNREADABLE_SAGA', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('nothing else writes there');
       const ref = refOf(randomUUID());
       await subject.plantUnrecognised(ref);

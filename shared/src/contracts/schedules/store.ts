@@ -19,7 +19,7 @@ export function ledgerContract<Transaction>(
   name: string,
   start: () => Promise<LedgerUnderTest<Transaction>>,
 ): void {
-  describe(`the ledger contract, ${name}`, () => {
+  describe(`${name} satisfies the schedule ledger contract`, () => {
     let subject: LedgerUnderTest<Transaction>;
     let ledger: TransactionalLedger<Transaction>;
     before(async () => {
@@ -53,7 +53,7 @@ export function ledgerContract<Transaction>(
       }
     });
 
-    test('an unknown entry is absent, and a rule that returns no entry writes nothing', async () => {
+    test('change() on an unknown schedule writes nothing if its callback returns no entry', async () => {
       const id = randomUUID();
       const { answer } = await ledger.change(id, (entry) => ({ answer: entry }));
       assert.equal(answer, undefined);
@@ -73,7 +73,7 @@ export function ledgerContract<Transaction>(
       assert.equal(answers.filter(({ answer }) => answer === 'fire').length, 1);
     });
 
-    test('a committed rule returns the same result when it runs again', async () => {
+    test('firing a schedule again with the same token succeeds again, so a lost reply can be retried', async () => {
       const { id, generation } = await scheduled();
       const rule = fire({ generation, token: 'mine', leaseMs: 30_000 });
       assert.equal((await ledger.change(id, rule)).answer, 'fire');
@@ -108,7 +108,7 @@ export function ledgerContract<Transaction>(
       assert.equal(objects.size, 1, 'the transaction object is the same in every run');
     });
 
-    test("due pages through one consumer's due entries, oldest first in each shard", async () => {
+    test("due() pages through one consumer's due schedules, oldest first in each shard", async () => {
       const consumer = randomUUID();
       const ids: string[] = [];
       for (const atMs of [3_000, 1_000, 2_000]) {
@@ -143,7 +143,7 @@ export function ledgerContract<Transaction>(
       assert.deepEqual(await allDue(ref.consumer, 10), []);
     });
 
-    test('a refused entry is never due, and is listed only if it still has its message', async () => {
+    test('a schedule whose task the queue rejected is never due, and is listed only if it kept its message', async () => {
       const consumer = randomUUID();
       const past = { dueTimeMs: 1_000, atMs: 1_000 } as const;
       const refOf = (key: string) => ({ consumer, source: 's', key });
@@ -184,7 +184,7 @@ export function ledgerContract<Transaction>(
       assert.deepEqual(await all({ prefix: 'none' }), []);
     });
 
-    test('an unrecognised document is rejected, and defer postpones an entry only at its version', async (t) => {
+    test('defer() ignores an outdated schedule version, and a document in an unknown format is rejected', async (t) => {
       if (subject.plantUnrecognised === undefined) return t.diagnostic('no other program writes there');
       const id = randomUUID();
       await subject.plantUnrecognised(id);

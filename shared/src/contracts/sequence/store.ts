@@ -7,7 +7,7 @@ import type { CounterStore } from '../../sequence/counter-store.ts';
 export type OpenedCounters = Readonly<{ counters: CounterStore; close(): Promise<void> }>;
 
 export function counterContract(name: string, open: () => Promise<OpenedCounters>): void {
-  suite(`counter store: ${name}`, () => {
+  suite(`${name} satisfies the counter store contract`, () => {
     let opened: OpenedCounters;
     before(async () => {
       opened = await open();
