@@ -227,7 +227,7 @@ const MADE: Readonly<Record<string, Made>> = {
 };
 
 for (const [name, { object, methods, without = [] }] of Object.entries(MADE)) {
-  test(`the misuse table lists every method of ${name}`, () => {
+  test(`the table of invalid-argument cases covers every method of ${name}`, () => {
     assert.deepEqual([...Object.keys(methods), ...without].toSorted(), Object.keys(object).toSorted());
   });
 

@@ -345,7 +345,7 @@ const WITHOUT = new Set(
   ),
 );
 
-test('every public function is listed in OPTIONS or WITHOUT', () => {
+test('every public function is covered by the invalid-option cases or listed as taking no options', () => {
   const names = tested.map(([path]) => nameOf(path));
   assert.deepEqual(
     names.filter((name) => !WITHOUT.has(name) && !Object.hasOwn(OPTIONS, name)),

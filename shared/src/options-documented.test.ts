@@ -64,7 +64,7 @@ test('every number and duration option documents its limits', () => {
   );
 });
 
-test('options use the standard names clock, log and newId, and no vague name such as timeout', () => {
+test('public options use the standard names clock, log and newId, and avoid vague names such as timeout', () => {
   const kinds: readonly (readonly [RegExp, readonly string[]])[] = [
     [/^Clock;|^Pick<Clock/, ['clock']],
     [/^Log;/, ['log']],

@@ -50,7 +50,7 @@ const scenario = fc.record({
   used: fc.record({ a: fc.nat(3), b: fc.nat(3), none: fc.nat(3) }),
 });
 
-test('T35: chooseWithin claims as many jobs as the limits allow, and no more', () => {
+test('T35: chooseWithinLimits picks as many jobs as the concurrency and rate limits allow, and no more', () => {
   fc.assert(
     fc.property(scenario, ({ jobs, limit, suspect, running, runningPerKey, starts, startsPerKey, used }) => {
       const records = jobs.map((job, id) => record({ ...job, id } as Partial<JobRecord>));
@@ -88,7 +88,7 @@ test('T35: chooseWithin claims as many jobs as the limits allow, and no more', (
   );
 });
 
-test('roleLimits rejects an invalid limit and names its path', () => {
+test('checkRoleLimits rejects an invalid limit and names its option path in the error', () => {
   for (const [given, message] of [
     [{}, /^limits is an object\. Expected: at least one of running/],
     [{ running: 0 }, /^limits\.running is 0\. Expected: an integer from 1 to 100000/],

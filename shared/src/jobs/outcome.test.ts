@@ -9,7 +9,7 @@ const end = (outcome: JobOutcome) =>
   outcomeToEnding(outcome, { attempt: 1 } as Job, { minMs: 1_000, maxMs: 9_000 }, 0.5);
 const asking = (retryAfterMs: number) => new TransientError('RATE', 'later', { retryAfterMs });
 
-test("an invalid retry delay falls back to the role's backoff", () => {
+test("a job whose handler requests an invalid retry delay is retried with its role's backoff", () => {
   const error = new TransientError('RATE', 'later');
   for (const odd of [retry(error, '1.5s'), retry(asking(NaN)), retry(asking(Infinity)), retry(asking(-1))])
     assert.deepEqual(end(odd), end(retry(error)));

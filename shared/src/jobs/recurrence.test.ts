@@ -15,7 +15,7 @@ const checked = (change: Partial<Recurrence> = {}) => {
 const made = (change: Partial<Recurrence>, nowMs: number): readonly number[] | undefined =>
   selectDueTimes(checked(change), START_MS, nowMs)?.dueTimes.map((at) => (at - START_MS) / HOUR_MS);
 
-test('every missed policy creates a job for a due time that is on schedule, and none before it', () => {
+test('with any "missed" option, a recurring job is created at its due time and not earlier', () => {
   for (const missed of ['skip', 'one', 'all'] as const) {
     assert.equal(made({ missed }, hour(1) - 1), undefined);
     assert.deepEqual(made({ missed }, hour(1)), [1]);
@@ -23,7 +23,7 @@ test('every missed policy creates a job for a due time that is on schedule, and 
   }
 });
 
-test('for missed due times, "skip" creates no job, "one" the newest, and "all" up to missedLimit', () => {
+test('for missed cron times, "skip" creates no job, "one" runs the newest, and "all" up to missedLimit', () => {
   const late = hour(5) + 60_000;
   assert.deepEqual(made({ missed: 'skip' }, late), []);
   assert.deepEqual(made({}, late), [5], 'one is the default');
@@ -31,13 +31,13 @@ test('for missed due times, "skip" creates no job, "one" the newest, and "all" u
   assert.deepEqual(made({ missed: 'all', missedLimit: 2 }, late), [4, 5]);
 });
 
-test('if the newest due time is on schedule, only the policy "all" also runs the missed times', () => {
+test('if the newest cron time is on schedule, only missed: "all" also creates jobs for earlier times', () => {
   assert.deepEqual(made({ missed: 'skip' }, hour(5)), [5]);
   assert.deepEqual(made({ missed: 'one' }, hour(5)), [5]);
   assert.deepEqual(made({ missed: 'all', missedLimit: 2 }, hour(5)), [3, 4, 5]);
 });
 
-test('every due time of the last minute counts as on schedule for a cron expression with seconds', () => {
+test('a cron expression with seconds creates a job for every due time in the last minute', () => {
   for (const missed of ['skip', 'one'] as const) {
     const due = selectDueTimes(checked({ missed, cron: '*/20 * * * * *' }), START_MS, START_MS + 59_999);
     assert.deepEqual(
@@ -47,14 +47,14 @@ test('every due time of the last minute counts as on schedule for a cron express
   }
 });
 
-test('dueOf advances the progress to the newest due time even if it creates no job', () => {
+test('selectDueTimes marks the newest due time as processed even if it creates no job for that time', () => {
   assert.deepEqual(selectDueTimes(checked({ missed: 'skip' }), START_MS, hour(5) + 90_000), {
     toMs: hour(5),
     dueTimes: [],
   });
 });
 
-test('dueOf creates no job for a due time that is 7 days old or older', () => {
+test('selectDueTimes creates no job for a due time that is 7 days old or older', () => {
   const monthly = { cron: '0 0 2 * *', missed: 'all' } as const;
   assert.deepEqual(made(monthly, hour(24 * 8) - 1), [24]);
   assert.deepEqual(made(monthly, hour(24 * 8)), []);

@@ -10,7 +10,7 @@ function recordedWakes() {
   return { clock, sent, wake };
 }
 
-test('coalesced reduces a burst of wake-ups to one immediate and one delayed call', async () => {
+test('coalesceWakeUps reduces a burst of wake-ups to one immediate and one delayed call', async () => {
   const { clock, sent, wake } = recordedWakes();
   await wake('a');
   const last = Array.from({ length: 50 }, () => wake('a'));
@@ -22,7 +22,7 @@ test('coalesced reduces a burst of wake-ups to one immediate and one delayed cal
   assert.equal(sent.length, 2);
 });
 
-test("coalesced does not delay a wake-up because of another role's burst", async () => {
+test('coalesceWakeUps does not delay a wake-up because of a burst for another job role', async () => {
   const { clock, sent, wake } = recordedWakes();
   await wake('a');
   void wake('a');
@@ -34,7 +34,7 @@ test("coalesced does not delay a wake-up because of another role's burst", async
   ]);
 });
 
-test('coalesced limits continuous wake-ups to one call per interval', async () => {
+test('coalesceWakeUps limits continuous wake-ups to one call per interval', async () => {
   const { clock, sent, wake } = recordedWakes();
   for (let round = 0; round < 1_000; round += 1) {
     void wake('a');
@@ -44,7 +44,7 @@ test('coalesced limits continuous wake-ups to one call per interval', async () =
   assert.ok(sent.length <= 11, `${sent.length} calls in 1.1 s`);
 });
 
-test('coalesced ignores a failed wake-up and still sends the next', async () => {
+test('coalesceWakeUps ignores a failed wake-up and still sends the next wake-up', async () => {
   const clock = virtualClock();
   let calls = 0;
   const wake = coalesceWakeUps(clock, 100, async () => {

@@ -55,7 +55,7 @@ function setUp() {
   return { clock, table, direct, queue, net, start, submit, ends, logged, work };
 }
 
-test('during a hung exchange call, the worker keeps its leases and claims other jobs', async () => {
+test('while one store call hangs, the worker keeps its leases and claims other jobs', async () => {
   const { clock, net, start, submit, ends, work } = setUp();
   await submit({ payload: 60_000 });
   start(work);
@@ -72,7 +72,7 @@ test('during a hung exchange call, the worker keeps its leases and claims other 
 });
 
 for (const hung of ['exchange', 'begin', 'commit', 'rescue', 'tidy']) {
-  test(`stop resolves within closeTimeout plus 7 s while every ${hung} call hangs`, async () => {
+  test(`a worker stops within closeTimeout plus 7 s even if every ${hung} call to the store hangs`, async () => {
     const { clock, net, start, submit } = setUp();
     await submit({});
     const running = start(
@@ -96,7 +96,7 @@ for (const [how, fault] of [
   ['rejects every call', () => Promise.reject(storeUnavailable('down'))],
   ['is silent', never],
 ] as const) {
-  test(`if the store ${how} for longer than the lease, no job counts a crash`, async () => {
+  test(`if the store ${how} for longer than the lease, no job is recorded as crashed`, async () => {
     const { clock, net, start, submit, ends } = setUp();
     const handle: JobHandler = async ({ payload }) => {
       await sleep(clock, Number(payload));
@@ -115,7 +115,7 @@ for (const [how, fault] of [
   });
 }
 
-test('after a store outage, a real crash is detected once the grace period ends and is logged', async () => {
+test("after a store outage, a crashed worker's job is logged as dead only after a grace period", async () => {
   const { clock, direct, net, start, submit, ends, logged, work } = setUp();
   await submit({ maxAttempts: 1 });
   const claim = { roles: [{ role: 'r', leaseMs: 30_000 }], limit: 1, suspect: false, ageingMs: 0 };
@@ -133,7 +133,7 @@ test('after a store outage, a real crash is detected once the grace period ends 
   );
 });
 
-test('backoff grows with failures that use no attempt, and health warns until the job succeeds', async () => {
+test('a job that keeps getting HTTP 503 backs off exponentially, and health reports FAILING', async () => {
   const { clock, queue, start, submit, ends } = setUp();
   const starts: number[] = [];
   await submit({ maxAttempts: 1 });
@@ -153,7 +153,7 @@ test('backoff grows with failures that use no attempt, and health warns until th
   assert.deepEqual([pauses, ends(), (await queue.health()).ok], [[10, 20, 40, 80, 160], ['done 1 0'], true]);
 });
 
-test('countRemoteFailures makes HTTP errors count, but not a store outage or a missing handler', async () => {
+test('with countRemoteFailures, HTTP errors use a job attempt, but a store outage does not', async () => {
   const { clock, table, start, submit, ends } = setUp();
   await submit({ payload: 403 }, { payload: 503 }, { payload: 0 }, { kind: 'unknown' });
   start(
@@ -168,7 +168,7 @@ test('countRemoteFailures makes HTTP errors count, but not a store outage or a m
   );
 });
 
-test('the worker resends a settlement after contention without running the handler again', async () => {
+test("after a store conflict, the worker resends a job's result without running the handler again", async () => {
   const { clock, direct, start, submit, ends } = setUp();
   let [runs, conflicts] = [0, 3];
   const exchange: Store['exchange'] = async (owner, call, what) => {

@@ -101,7 +101,7 @@ test('a failing job is retried with backoff and is dead after its last attempt',
   await running.stop();
 });
 
-test('a permanent error makes a job dead at once, and an outage or missing handler uses no attempt', async () => {
+test('a permanent error fails a job for good, but a store outage or missing handler uses no attempt', async () => {
   const outcomes: Readonly<Record<string, () => Promise<JobOutcome>>> = {
     permanent: () => Promise.reject(new PermanentError('NEVER', 'no')),
     given: async () => deadLetter(new TransientError('GIVEN_UP', 'no')),
@@ -181,7 +181,7 @@ test('T2: jobs whose claim response is lost run once, without waiting for the le
   await running.stop();
 });
 
-test('T9: after the lease expires, the signal aborts, fencingToken throws and nothing commits', async () => {
+test("T9: after a job's lease expires, its signal aborts, fencingToken throws and no write commits", async () => {
   const seen: unknown[] = [];
   const { clock, store, enqueue, running } = world(async (_job, context) => {
     const tx = await context.transaction();
@@ -210,7 +210,7 @@ test('T9: after the lease expires, the signal aborts, fencingToken throws and no
   await stopping;
 });
 
-test('T9: a run on a machine that was suspended for a whole lease commits nothing and is repeated', async () => {
+test('T9: if the machine is suspended for a whole lease, the job commits nothing and runs again', async () => {
   const seen: unknown[] = [];
   const { clock, store, enqueue, ends, running } = world(async (_job, context) => {
     const tx = await context.transaction();
@@ -296,7 +296,7 @@ test('T19: a job is claimed immediately after a wake-up for its role', async () 
   await running.stop();
 });
 
-test('T19: a wake-up that arrives before the response to an empty claim triggers another claim', async () => {
+test('T19: a wake-up during a claim request that finds no jobs makes the worker claim again', async () => {
   const { clock, other, enqueue, ends, running, beforeReply } = world(async () => ack());
   await clock.advance(10_050);
   beforeReply.push(async () => {
@@ -309,7 +309,7 @@ test('T19: a wake-up that arrives before the response to an empty claim triggers
   await running.stop();
 });
 
-test('a suspect whose handler ignores the abort blocks other suspects until its runTimeout', async () => {
+test('a previously crashed job that ignores its abort signal blocks other crashed jobs until runTimeout', async () => {
   const started: string[] = [];
   const { clock, table, other, enqueue, running } = world(
     ({ id }) => {
@@ -439,7 +439,7 @@ test('two workers create and run one recurring job per due time, even if store r
   await Promise.all([running.stop(), second.stop()]);
 });
 
-test('a payload function that throws delays only its own recurrence and is retried', async () => {
+test("if a recurring job's payload function throws, it is retried without delaying other recurring jobs", async () => {
   let isBroken = false;
   const made: unknown[] = [];
   const brittle = (at: Date): string => {
@@ -468,7 +468,7 @@ test('a payload function that throws delays only its own recurrence and is retri
   await running.stop();
 });
 
-test("T35: workers share a role's running limit and claim again as soon as a run ends", async () => {
+test("T35: workers together respect a role's concurrency limit, and claim again as soon as a job ends", async () => {
   let [atOnce, most] = [0, 0];
   const handle: Handle = async () => {
     atOnce += 1;

@@ -43,7 +43,7 @@ test('inOrder keeps one stream across the subscriptions of a consumer', async ()
   assert.deepEqual(handled, [1, 2]);
 });
 
-test('inOrder acknowledges a duplicate as stale if it is too old to compare', async () => {
+test('inOrder acknowledges a duplicate as stale if its content hash is no longer stored', async () => {
   const { handled, send } = setUp();
   for (let number = 1; number <= 120; number += 1) await send(number);
   assert.deepEqual(await send(1), library.ack('stale'));

@@ -22,7 +22,7 @@ const message: library.Message = {
 };
 const acknowledge: library.Handler = async () => library.ack();
 
-test('jsonLog accepts project, and rejects it together with projectId', () => {
+test('jsonLog accepts the deprecated project option, but rejects it together with projectId', () => {
   assert.doesNotThrow(() => library.jsonLog(() => undefined, { project: 'p' }));
   assert.throws(() => library.jsonLog(() => undefined, { project: '' }), /projectId is ""/);
   assert.throws(
@@ -31,20 +31,20 @@ test('jsonLog accepts project, and rejects it together with projectId', () => {
   );
 });
 
-test('outgoing validates deliverAt against the deprecated now option', () => {
+test('outgoing validates deliverAt against the time from the deprecated "now" option', () => {
   const parts = { data: 'x', deliverAt: new Date(Date.UTC(2200, 0, 1)) };
   assert.equal(library.outgoing(topic, parts, { now: () => Date.UTC(2199, 0, 1) }).topic, topic);
   assert.throws(() => library.outgoing(topic, parts, { now: () => START }), library.PermanentError);
 });
 
-test('deliver aborts a handler after the deprecated timeout option', async () => {
+test('deliver aborts a handler after the time given in the deprecated timeout option', async () => {
   const clock = virtualClock(START);
   const options = { consumer: 'c', clock, log, timeout: '7s', source: 's' } as const;
   const outcome = await clock.until(library.deliver(() => new Promise(() => undefined), message, options));
   assert.deepEqual([outcome.kind, clock.now() - START], ['retry', 7_000]);
 });
 
-test('httpDoor publishes an unreadable delivery to deadLetters', async () => {
+test('the deprecated httpDoor publishes a malformed push request to the deadLetters topic', async () => {
   const publisher = memoryPublisher();
   const door = library.httpDoor(acknowledge, {
     consumer: 'c',
@@ -63,7 +63,7 @@ test('httpDoor publishes an unreadable delivery to deadLetters', async () => {
   );
 });
 
-test('dedup, inbox, sequencer, memoryInbox and checkWindows accept their original option names', async () => {
+test('dedup, inbox, sequencer, memoryInbox and checkWindows accept their deprecated option names', async () => {
   const clock = virtualClock(START);
   let owners = 0;
   const newOwner = (): string => `owner${(owners += 1)}`;
@@ -82,7 +82,7 @@ test('dedup, inbox, sequencer, memoryInbox and checkWindows accept their origina
   );
 });
 
-test("a payload store's sweep accepts both a bare signal and a context", async () => {
+test("a payload store's sweep accepts either an AbortSignal or a context object with a signal", async () => {
   const clock = virtualClock(START);
   const payloads = library.lazyPayloads(async () => library.memoryPayloads({ clock }));
   await payloads.done(await payloads.put('owner', Buffer.from('x'), START));

@@ -38,7 +38,7 @@ function deadLetters(refusals = 0): Readonly<{ published: string[]; deadLetters:
   return { published, deadLetters: middleware };
 }
 
-test("inspect returns a stream's gap, held count and lease owner", async () => {
+test("inspect returns a stream's missing numbers, its number of held messages and its lease owner", async () => {
   const { clock, store, inspect } = setUp();
   assert.equal(await inspect(K), undefined);
   const since = clock.now();
@@ -62,7 +62,7 @@ test("inspect returns a stream's gap, held count and lease owner", async () => {
   });
 });
 
-test('inspect returns both counts if the stored held count differs from the actual count', async () => {
+test("inspect returns both values if a stream's stored count of held messages differs from the actual count", async () => {
   const { store, inspect } = setUp();
   await made(store, { held: 5 }, [2]);
   const seen = await inspect(K);
@@ -126,7 +126,7 @@ test('list pages through the streams in one state, oldest first, and reports unr
   await assert.rejects(list(CONSUMER, { state: 'late' as 'due' }), refusal('state'));
 });
 
-test('resume makes a blocked stream due with all its attempts', async () => {
+test('resume unblocks a stream, resets its attempt count and makes it due immediately', async () => {
   const { clock, store, resume } = setUp();
   const ref = await made(store, { blocked: BLOCKED, attempts: 3, nextTryAt: 9e12 }, [1]);
   assert.equal(await resume(K), true);
@@ -148,7 +148,7 @@ test('resume rejects an unknown stream with STREAM_UNKNOWN', async () => {
   assert.equal(await codesOf(resume({ ...K, key: 'unknown' })), 'STREAM_UNKNOWN');
 });
 
-test('skip skips missing numbers up to the given number, but never a held message', async () => {
+test('skip passes over missing sequence numbers up to the given number, but rejects a held message', async () => {
   const { clock, store, skip } = setUp();
   const fields = { last: 1, recentHashes: ['x'], waitingSince: clock.now(), gapAt: 1 };
   const ref = await made(store, fields, [5]);
@@ -190,7 +190,7 @@ test('skip dead-letters a poison message before skipping it, and then releases i
   assert.equal(await codesOf(payloads.get(payload)), 'PAYLOAD_DONE');
 });
 
-test('skip keeps the payload of a poison message that is resumed during the dead-letter publish', async () => {
+test("skip keeps a poison message's payload if the stream is resumed during the dead-letter publish", async () => {
   const clock = virtualClock();
   const payloads = memoryPayloads({ clock });
   const payload = await payloads.put('owner', Buffer.from('large'), clock.now() + 1_000_000);
@@ -208,7 +208,7 @@ test('skip keeps the payload of a poison message that is resumed during the dead
   assert.equal((await payloads.get(payload)).toString(), Buffer.from('large').toString());
 });
 
-test('after a skip, the next suspect still has one attempt counted for the earlier crash', async () => {
+test('after skip, the next message of a crashed batch still has that crash counted as one attempt', async () => {
   const { deadLetters: letters } = deadLetters();
   const { store, skip } = setUp({ deadLetters: letters });
   const ref = await made(store, { blocked: BLOCKED, attempts: 3, suspectsTo: 2, held: 1 }, [1]);

@@ -9,7 +9,7 @@ import { virtualClock } from '../testing/virtual-clock.ts';
 import { orderedDelivery } from './in-order.ts';
 import { memoryStreams } from './memory.ts';
 
-test('a batch publish is not sent if the lease expires while its messages are collected', async () => {
+test("ordered messages are not published if the stream's lease expires while their batch is collected", async () => {
   const clock = virtualClock();
   const sent: OutgoingMessage[] = [];
   const publishBatch = async (messages: readonly OutgoingMessage[]) =>

@@ -23,12 +23,12 @@ jobsContract('in memory', async () => {
   };
 });
 
-test('drop handles a list that is longer than the maximum number of call arguments', () => {
+test('removeWhere handles an array with more items than a function call can take as arguments', () => {
   const rows = Array.from({ length: 300_000 }, (_, n) => n);
   assert.deepEqual([removeWhere(rows, (n) => n < 2), rows.length, rows[0]], [2, 299_998, 2]);
 });
 
-test('a transaction that ends while it waits for a key leaves the key unlocked', async () => {
+test("a transaction that rolls back while it waits for a job key's lock leaves the key unlocked", async () => {
   const table = memoryJobTable();
   const store = memoryJobs({ clock: virtualClock(), table });
   const jobs = [{ role: 'r', kind: 'k', payload: 1, key: 'a' }];
