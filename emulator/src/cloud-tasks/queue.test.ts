@@ -134,7 +134,7 @@ test('after the clock jumps past many schedule times, tasks are dispatched in sc
   );
 });
 
-test('pump dispatches nothing and keeps one timer if it is called before a task is due', () => {
+test('a queue dispatches nothing and keeps a single timer until its first task is due', () => {
   let sent = 0;
   const { clock, queue } = start(() => {
     sent += 1;
@@ -206,7 +206,7 @@ test('with maxRetryDuration, a task is retried until both the duration and the a
   assert.equal(sent, 7, 'at 0, 10, … 60 seconds');
 });
 
-test('two concurrent forced runs of a task cause one retry, and the first success removes the task', async () => {
+test('two concurrent runs of a task that both fail cause one retry, and a success removes the task', async () => {
   const finish: ((status: number) => void)[] = [];
   const { clock, queue } = start((_, done) => finish.push((status) => done({ kind: 'response', status })));
   const task = taskAt(START_MS + HOUR_MS, 1, clock.now());
@@ -228,7 +228,7 @@ test('two concurrent forced runs of a task cause one retry, and the first succes
   assert.deepEqual([finish.length, queue.stats().inFlight, clock.timers()], [4, 0, 0]);
 });
 
-test('a closed queue dispatches nothing and ignores late outcomes', async () => {
+test('a closed queue dispatches no more tasks and ignores responses to earlier dispatches', async () => {
   const waiting: (() => void)[] = [];
   const { clock, queue } = start((_, done) => waiting.push(() => done({ kind: 'response', status: 500 })));
   queue.add(taskAt(START_MS, 1, clock.now()));

@@ -71,8 +71,8 @@ export function createQueue(
   let { purgedMs } = past;
 
   /**
-   * For each open snapshot, the original copies of tasks that have since changed. The references are weak, because a
-   * reader may abandon its iterator.
+   * For each snapshot that is still being read, the earlier state of the tasks that have changed since it was taken.
+   * The references are weak, because a reader may abandon its iterator.
    */
   const snapshots = new Set<WeakRef<Map<Task, Task>>>();
   const beforeChange = (task: Task): void => {

@@ -163,7 +163,7 @@ test('gRPC status codes are mapped to HTTP statuses', async () => {
   assert.match(messageOf(await at('/queues/%zz')), /The path has a bad escape/);
 });
 
-test('the REST handler returns undefined for paths outside the Cloud Tasks v2 API', async () => {
+test('the Cloud Tasks REST handler returns undefined for paths outside the v2 API', async () => {
   for (const path of [
     '/',
     '/state',

@@ -29,19 +29,19 @@ test('backoffMs does not overflow with a huge maxDoublings', () => {
   assert.equal(backoffMs({ ...RETRY, maxDoublings: 2 ** 31 - 1 }, 5000), 300_000);
 });
 
-test('givesUp returns true once maxAttempts is reached', () => {
+test('shouldGiveUp returns true once maxAttempts is reached', () => {
   assert.equal(shouldGiveUp({ ...RETRY, maxAttempts: 3 }, 2, 0), false);
   assert.equal(shouldGiveUp({ ...RETRY, maxAttempts: 3 }, 3, 0), true);
 });
 
-test('givesUp returns true only after both maxAttempts and maxRetryDurationMs are reached', () => {
+test('shouldGiveUp returns true only after both maxAttempts and maxRetryDurationMs are reached', () => {
   const retry = { ...RETRY, maxAttempts: 3, maxRetryDurationMs: 60_000 };
   assert.equal(shouldGiveUp(retry, 5, 59_999), false);
   assert.equal(shouldGiveUp(retry, 2, 60_000), false);
   assert.equal(shouldGiveUp(retry, 3, 60_000), true);
 });
 
-test('with unlimited attempts, givesUp depends only on maxRetryDurationMs', () => {
+test('with unlimited attempts, shouldGiveUp depends only on maxRetryDurationMs', () => {
   const unlimited = { ...RETRY, maxAttempts: -1 };
   assert.equal(shouldGiveUp(unlimited, 1_000_000, 1e12), false);
   assert.equal(shouldGiveUp({ ...unlimited, maxRetryDurationMs: 60_000 }, 1, 59_999), false);

@@ -95,7 +95,7 @@ const REFUSED: readonly (readonly [saved: unknown, says: string | RegExp])[] = [
   ],
 ];
 
-test('load rejects invalid state with a one-line error that gives its location, and changes nothing', async (t) => {
+test('loading an invalid saved state throws an error that names the invalid field, and changes nothing', async (t) => {
   const clock = manualClock(Date.parse(TIME));
   const server = await startCloudTasks({ clock });
   t.after(server.close);

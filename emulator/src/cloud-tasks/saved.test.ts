@@ -198,7 +198,7 @@ test('a loaded task expires 31 days after its original creation', async (t) => {
   assert.deepEqual((await second.client.listTasks({ parent: second.queue }))[0], []);
 });
 
-test('a loaded name with a long reservation does not keep later expired names in the saved state', async (t) => {
+test('a task name can be reused after its reservation expires, even if a longer reservation was loaded', async (t) => {
   const first = await fixtureOf(t);
   const { queue, clock, tasks, target } = first;
   const later = new Date(START_MS + 4 * HOUR).toISOString();

@@ -144,8 +144,9 @@ export function taskToMessage(task: Task, view: 'BASIC' | 'FULL'): object {
 }
 
 /**
- * Returns the message whose size the real service limits, according to a published probe. It omits the view and
- * counters, includes an App Engine deadline only if the caller set one, and reduces the routing to its host.
+ * Returns the task in the form that the real service measures against its size limit, according to a published
+ * experiment. This form omits the view and counters, includes an App Engine deadline only if the caller set one, and
+ * reduces the routing to its host.
  */
 export function taskAsStored(task: Task): object {
   const { target } = task;

@@ -13,7 +13,7 @@ test('a token bucket allows a burst, then one token per interval', () => {
   assert.equal(bucket.take(100), 100);
 });
 
-test('the wait that take returns is always long enough, even for rates that cause rounding', () => {
+test('a token is available after the wait time that take() returns, even if the rate causes rounding', () => {
   for (const rate of [0.3, 3, 7, 499, 500]) {
     const bucket = createTokenBucket(rate, 1, 0);
     let now = 0;

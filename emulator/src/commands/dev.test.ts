@@ -68,7 +68,7 @@ function clientOf({ LOCAL_STACK_CONTROL: control, GOOGLE_CLOUD_PROJECT: id }: No
   };
 }
 
-test('runs the functions of a config file', async (t) => {
+test('dev runs the functions that the config file declares on the local emulators', async (t) => {
   const shop = project(t, FUNCTIONS, SAGA_FILES);
   const base = await freeBase();
   const dev = shop.dev('--port-base', String(base));
@@ -96,7 +96,7 @@ test('runs the functions of a config file', async (t) => {
     assert.doesNotMatch(dev.out(), /reason=handled/);
   });
 
-  await t.test('delivers a delayed message when it is due, and not before', async () => {
+  await t.test('under dev, a delay function delivers a message when it is due, and not before', async () => {
     await publish('reminders', 'call back', { delay: '3600' });
     await until(async () => (await request('desk/waiting')).includes('call back'), 'the message waits');
     await request('clock/advance', { by: '50m' });
@@ -113,14 +113,17 @@ test('runs the functions of a config file', async (t) => {
     assert.deepEqual(await receive('ordered', 5), ['1', '2', '3', '4', '5']);
   });
 
-  await t.test("a dead letter is stored in Desk, and the doctor's checks of its function pass", async () => {
-    await publish('reminders', 'never', { delay: 'soon' });
-    await logged(/Stored a dead letter.*deadLetterConsumer=reminders/);
-    assert.match(await request('desk/dead-letters/groups'), /reminders/);
-    assert.match(await request('desk/documents'), /shop-dead-letters/);
-    const doctor = await request('desk/doctor?consumer=reminders');
-    assert.match(doctor, /Checks: \d+ skipped, \d+ ok/);
-  });
+  await t.test(
+    'under dev, a dead letter appears in Desk, and the health checks of its function pass',
+    async () => {
+      await publish('reminders', 'never', { delay: 'soon' });
+      await logged(/Stored a dead letter.*deadLetterConsumer=reminders/);
+      assert.match(await request('desk/dead-letters/groups'), /reminders/);
+      assert.match(await request('desk/documents'), /shop-dead-letters/);
+      const doctor = await request('desk/doctor?consumer=reminders');
+      assert.match(doctor, /Checks: \d+ skipped, \d+ ok/);
+    },
+  );
 
   await t.test("a second dev in the same folder exits with 1 and keeps the first one's dev.env", async () => {
     const second = shop.dev();
@@ -129,7 +132,7 @@ test('runs the functions of a config file', async (t) => {
     assert.ok(existsSync(shop.path('.pubsub-guarantees/dev.env')));
   });
 
-  await t.test('frees its ports and deletes dev.env after Ctrl-C', async () => {
+  await t.test('dev frees its ports and deletes dev.env after Ctrl-C', async () => {
     dev.process.kill('SIGINT');
     assert.equal(await dev.ended, 0, dev.err());
     await allFree(Array.from({ length: 10 }, (_, index) => base + index));
@@ -195,7 +198,7 @@ test("dev gives the user's command no usable Google credentials, and stops it on
   assert.equal(await dev.ended, 7);
 });
 
-test("dev prints the config file's warnings, and each subscriber logs its own once at startup", async (t) => {
+test('dev prints config warnings, and each subscriber logs the warnings about itself once at startup', async (t) => {
   const config = `functions:
   settle: { kind: delay, from: edits, to: settled, debounce: { key: body:/id, wait: 1s, maxWait: 5s } }
 subscribers:

@@ -40,7 +40,10 @@ export async function checkConfig(config: Config): Promise<void> {
     throw new Error(problems.map(({ keys, text }) => `${config.locate(keys)}: ${text}`).join('\n'));
 }
 
-/** Returns the keys below a function that set a variable, if the file sets it. */
+/**
+ * Returns the config path, relative to a function, of the setting that defines `variable`. Returns undefined if the
+ * file does not set it.
+ */
 function keysOf({ functions }: Config, name: string, variable: string): Keys | undefined {
   if (functions[name]?.env[variable] !== undefined) return ['env', variable];
   return policySettings(functions[name] ?? {}).find((setting) => setting.variable === variable)?.keys;

@@ -13,7 +13,7 @@ export const CONFIG_FILE = 'pubsub-guarantees.yaml';
 
 export type Variables = Readonly<Record<string, string>>;
 
-/** Without `maxInstances`, each deployment route applies the default. */
+/** If `maxInstances` is absent, Terraform or the gcloud script applies the default. */
 export type FunctionConfig = FunctionRoute & FunctionOptions & Readonly<{ env: Variables }>;
 export type SubscriberConfig = FileSubscriber & Readonly<{ once: boolean; inOrder: boolean; later: boolean }>;
 

@@ -20,7 +20,7 @@ database: { name: shop, prefix: pg }
 `),
 );
 
-test('every function that stores deferred work has a sweep', () => {
+test('deriveTopology enables the periodic sweep for every function except dedup without an outbox', () => {
   const swept = topology.functions.filter((each) => each.swept).map(({ name }) => name);
   assert.deepEqual(swept, ['relay', 'later', 'order', 'all', 'sagas']);
 });
@@ -54,7 +54,7 @@ test('every dead-letter topic exists and has a subscription', () => {
   }
 });
 
-test("the platform's timeout and the ack deadline follow HANDLER_TIMEOUT", () => {
+test('the function timeout and the ack deadline are 10 s and 30 s longer than HANDLER_TIMEOUT', () => {
   const { HANDLER_TIMEOUT, FUNCTION_TIMEOUT } = topology.functions[0]?.variables ?? {};
   const subscription = topology.subscriptions.find(({ name }) => name === 'once-push');
   assert.deepEqual(

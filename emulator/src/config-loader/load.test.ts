@@ -8,7 +8,7 @@ import { checkConfig } from './index.ts';
 const withEnv = (kind: string, ...variables: readonly string[]): string =>
   `functions:\n  one:\n    kind: ${kind}\n    from: input\n    to: output\n    env:\n${variables.map((line) => `      ${line}\n`).join('')}`;
 
-test('loadConfig reports schema and wiring errors together, in line order', () =>
+test('loadConfig reports schema errors and topic routing errors together, in line order', () =>
   assertProblems(
     `regoin: europe-west1
 topics:
@@ -65,7 +65,7 @@ test('rejects a loop through several functions, but not two routes to one topic'
   );
 });
 
-test('rejects reserved names and names that collide with derived ones', () =>
+test('loadConfig rejects reserved names and names that collide with generated topics or subscriptions', () =>
   assertProblems(
     `topics:
   mail-return: {}
@@ -89,7 +89,7 @@ subscribers:
     /^11: Pub\/Sub reserves names that start with goog/,
   ));
 
-test('rejects a subscriber that would shuffle the output of an ordering function', () =>
+test('loadConfig rejects a subscriber without inOrder on the output topic of a fifo function', () =>
   assertProblems(
     `functions:
   ledger: { kind: fifo, from: entries, to: sorted }
@@ -130,7 +130,7 @@ test('maxInstances must be a positive integer', async () => {
     await assertProblems(withLimit(limit), /^2: .*maxInstances.*integer of at least 1/);
 });
 
-test('rejects variables that are derived, unknown, secret or for another kind', async () => {
+test('loadConfig rejects env variables that are derived, unknown, secret or for another function kind', async () => {
   await assertProblems(
     withEnv(
       'dedup',

@@ -29,7 +29,7 @@ export function loadConfig(path: string = CONFIG_FILE): Config {
   };
   const otherErrors = [...schemaErrors, ...ruleProblems(config), ...wiringProblems(config)]
     .map(({ keys, text }) => ({ line: document.lineOf(keys), text }))
-    // A second error on a line with a portability problem is usually a consequence of that problem.
+    // Omits other errors on a line with a YAML portability problem, because that problem usually causes them.
     .filter(({ line }) => !portabilityErrors.some((problem) => problem.line === line));
   rejectLines(path, [...portabilityErrors, ...otherErrors]);
   return config;

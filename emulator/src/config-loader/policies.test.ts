@@ -16,7 +16,7 @@ const DEBOUNCE = 'debounce: { key: [attribute:user, body:/id], wait: 30s, maxWai
 const LATEST = 'latest: { key: body:/id, version: body:/version }';
 const retaining = (retention: string): string => LATEST.replace(' }', `, retention: ${retention} }`);
 
-test('a delaying function with a policy gets its return topic, and the republisher may publish there', () => {
+test('a delay function with debounce gets a return topic that the republisher may publish to', () => {
   const { functions, subscriptions, republisher } = deriveTopology(load(withFunction('delay', DEBOUNCE)));
   assert.partialDeepStrictEqual(functions[0]?.variables, {
     DEBOUNCE_KEY: '["attribute:user","body:/id"]',
@@ -28,12 +28,12 @@ test('a delaying function with a policy gets its return topic, and the republish
   assert.deepEqual(republisher?.allowedTopics, ['one-return', 'output']);
 });
 
-test('a function that has no policy or does not delay gets no return topic', () => {
+test('a delay function without debounce and a dedup function with the latest option get no return topic', () => {
   for (const file of [withFunction('delay'), withFunction('dedup', LATEST)])
     assert.doesNotMatch(JSON.stringify(deriveTopology(load(file))), /return/i);
 });
 
-test('a subscriber that debounces gets the queue and the republisher', () => {
+test('a subscriber with debounce makes deriveTopology add a delay queue and the republisher', () => {
   const { app, republisher } = deriveTopology(load(withSubscriber(DEBOUNCE)));
   assert.equal(app.subscribers['one']?.debounce?.maxWait, '5m');
   assert.equal(app.delay?.queues.length, 1);
@@ -48,7 +48,7 @@ test('warns at the line of debounce.key if it differs from latest.key', () => {
   assert.deepEqual(configWarnings(load(withSubscriber(LATEST, sameKey))), []);
 });
 
-test('rejects each bad selector at its line', () =>
+test('loadConfig reports each invalid selector in the select option with its line number', () =>
   assertProblems(
     withFunction(
       'pipeline',
@@ -103,5 +103,6 @@ for (const [file, problem] of [
     /^6: OUTBOX_RETENTION .* at most/,
   ],
 ] as const) {
-  test(`rejects ${problem.source}`, () => assertProblems(file, problem));
+  test(`loadConfig rejects an invalid setting with an error that matches ${problem.source}`, () =>
+    assertProblems(file, problem));
 }

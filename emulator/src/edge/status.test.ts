@@ -4,7 +4,7 @@ import { testServer } from '../pubsub/test-server.ts';
 
 const parent = 'projects/test-project';
 
-test('an error status reaches the client even if its message quotes half of a surrogate pair', async (t) => {
+test('a gRPC error reaches the client even if its message contains half of a Unicode surrogate pair', async (t) => {
   const { call } = await testServer(t);
   const schema = { type: 'AVRO', definition: '😀' };
   await assert.rejects(call('ValidateSchema', { parent, schema }), { code: 3 });

@@ -31,7 +31,7 @@ for (const [when, isCreated] of [
   ['before', false],
   ['after', true],
 ] as const) {
-  test(`kill-caller kills the process ${when} its call is applied, and no response reaches it`, async (t) => {
+  test(`a kill-caller fault kills the client process ${when} its call is applied, without a response`, async (t) => {
     const topic = `projects/demo-project/topics/${when}`;
     const child = spawn(process.execPath, ['-e', CREATE_TOPIC, stack.addresses.pubsub, topic]);
     const exited = once(child, 'exit');
@@ -46,7 +46,7 @@ for (const [when, isCreated] of [
   });
 }
 
-test('rejects a kill-caller rule without an attached caller, and rejects a second caller', (t) => {
+test('a kill-caller fault rule needs a client registered with attachCaller, and only one may register', (t) => {
   assert.throws(() => stack.faults.set(killing('before')), /rules\[0\].*no caller is attached/);
   t.after(stack.faults.attachCaller({ kill: async () => {} }));
   assert.throws(() => stack.faults.attachCaller({ kill: async () => {} }), /already attached/);
@@ -59,7 +59,7 @@ function client(t: TestContext): Firestore {
   return firestore;
 }
 
-test("onCall chooses each call's fault and receives its status even if the reply is lost", async (t) => {
+test("the onCall hook chooses a fault for each call and gets the call's status even if the reply is lost", async (t) => {
   const seen: string[] = [];
   t.after(
     stack.faults.attachCaller({

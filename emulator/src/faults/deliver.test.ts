@@ -66,7 +66,7 @@ test('a delay fault also holds back later messages with the same ordering key', 
   assert.equal(await drain(), 'bc');
 });
 
-test('a duplicate fault delivers two copies with different ack IDs, and the extra copy is not retried', async (t) => {
+test('a duplicate fault delivers two copies with different ack IDs, and only the original is redelivered', async (t) => {
   const { publish, pull, ack, drain, clock, server } = await faulty(t, [
     { nth: 1, action: { type: 'duplicate' } },
   ]);
@@ -140,7 +140,7 @@ test('a duplicate fault is skipped and logged on an exactly-once subscription', 
   assert.match(faults.log()[0]?.skipped ?? '', /exactly-once/);
 });
 
-test('a reorder fault lets `window` later messages overtake a message', async (t) => {
+test('a reorder fault delivers a message after the configured number of later messages', async (t) => {
   const { publish, pull, drain } = await faulty(t, [{ nth: 2, action: { type: 'reorder', window: 3 } }]);
   await publish('a', 'b', 'c', 'd', 'e', 'f', 'g');
   assert.equal(texts(await pull('work')), 'a,c,d,e,b,f,g');
@@ -172,7 +172,7 @@ test('a reorder fault is skipped and logged for messages with an ordering key', 
   assert.match(faults.log()[0]?.skipped ?? '', /ordering key/);
 });
 
-test('a message held by a reorder fault still obeys pull limits, seek and retention', async (t) => {
+test('a message delayed by a reorder fault still obeys maxMessages, seek and message retention', async (t) => {
   const { publish, pull, drain, call, clock, server, faults } = await faulty(
     t,
     [{ nth: 1, action: { type: 'reorder', window: 2, atMostMs: 3_600_000 } }],

@@ -31,10 +31,11 @@ export type FaultTarget = Readonly<{
 }>;
 
 type DecideOptions = Readonly<{
-  /** The actions that this call supports. Rules with other actions are ignored. */
+  /** The only action that this call supports. Rules with other actions are ignored. */
   only?: ActionType;
   /**
-   * Returns a reason if the real service never does this to such a call. The fault is then recorded but not injected.
+   * Returns a reason to skip the action if the real service could never behave that way for this call. The fault is
+   * then recorded but not injected.
    */
   skip?: (action: Action) => string | undefined;
 }>;

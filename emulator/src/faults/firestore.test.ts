@@ -20,7 +20,7 @@ async function faulty(t: TestContext, ...rules: readonly object[]) {
   return { ...bed, faults, set, injected, exists };
 }
 
-test('a fail rule matches a commit by its first document, and nothing is written', async (t) => {
+test("a fail fault matches a commit by its first document's name, and the commit writes nothing", async (t) => {
   const { call, set, injected, exists } = await faulty(t, {
     method: 'Commit',
     resource: '*/orders/*',
@@ -52,7 +52,7 @@ for (const [when, written] of [
   ['before', false],
   ['after', true],
 ] as const) {
-  test(`a cut fault drops the connection ${when} a commit is applied`, async (t) => {
+  test(`a connection-cut fault drops the connection ${when} a Firestore commit is applied`, async (t) => {
     const { call, set, exists } = await faulty(t, { method: 'Commit', action: { type: 'cut', when } });
     await assert.rejects(call('Commit', set), { code: 14 });
     assert.equal(await exists(), written);
@@ -70,7 +70,7 @@ test('a delay fault slows a Firestore read in real time', async (t) => {
   assert.ok(performance.now() - start >= 55);
 });
 
-test('fail, lose-reply and cut faults each end a RunQuery stream with an error', async (t) => {
+test('an injected failure, a lost reply and a cut connection each end a RunQuery stream with an error', async (t) => {
   const { call, db, faults } = await faulty(
     t,
     { method: 'RunQuery', nth: 1, action: { type: 'fail', code: 'INTERNAL' } },
@@ -92,7 +92,7 @@ test('fail, lose-reply and cut faults each end a RunQuery stream with an error',
   assert.deepEqual(faults.fired(), [1, 1, 1, 1]);
 });
 
-test('a query with a lose-reply fault delivers no results', async (t) => {
+test('a Firestore query whose reply is lost by fault injection returns an error and no documents', async (t) => {
   const { server, db } = await faulty(t, {
     method: 'RunQuery',
     action: { type: 'lose-reply', code: 'ABORTED' },
@@ -112,7 +112,7 @@ test('a query with a lose-reply fault delivers no results', async (t) => {
   assert.deepEqual([error.code, answers], [10, 0]);
 });
 
-test("Google's client resumes a query after a cut fault and returns every document", async (t) => {
+test("Google's client resumes a query after an injected connection cut and returns every document", async (t) => {
   const { db, faults } = await faulty(t, {
     method: 'RunQuery',
     nth: 1,
@@ -127,7 +127,7 @@ test("Google's client resumes a query after a cut fault and returns every docume
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test("Google's client resumes a listener after a cut fault and sees the latest value", async (t) => {
+test("Google's client resumes a listener after an injected connection cut and sees the latest value", async (t) => {
   const { db, injected, faults } = await faulty(t, {
     method: 'Listen',
     resource: ROOT,

@@ -1,8 +1,8 @@
 /**
  * Injects faults into the HTTP requests that the servers send: pushes, task dispatches and trigger events.
  *
- * A delayed request does not count as in flight, because a clock move waits for requests in flight and would never
- * reach its time. A duplicate is in flight until it gets a response, which is ignored.
+ * A delayed request does not count as in flight. Advancing the clock waits for requests in flight, so the delay would
+ * otherwise never end. A duplicate is in flight until it gets a response, which is ignored.
  */
 import type { Clock } from '../clock.ts';
 import type { Faults } from './faults.ts';

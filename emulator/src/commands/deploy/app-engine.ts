@@ -10,11 +10,17 @@ type Service = Readonly<{ split?: Readonly<{ allocations?: Readonly<Record<strin
 /** The number of idle versions to keep for rollback. An app may have 210 versions in total. */
 const SPARE_VERSIONS = 4;
 
-/** Every release's republisher requires these variables. The doctor and the gcloud script use the same rule. */
+/**
+ * Recognizes a republisher by two variables that it requires in every release. The `doctor` command and the gcloud
+ * script use the same rule.
+ */
 const isRepublisher = ({ envVariables: variables = {} }: Pick<Version, 'envVariables'>): boolean =>
   'ALLOWED_TOPICS' in variables && 'DEAD_LETTER_TOPIC' in variables;
 
-/** The stub is the placeholder that Terraform deploys as a new app's default service. */
+/**
+ * Matches a republisher, or the placeholder (`PUBSUB_GUARANTEES_STUB`) that Terraform deploys as a new app's default
+ * service.
+ */
 export const isToolkitVersion = (version: Pick<Version, 'envVariables'>): boolean =>
   isRepublisher(version) || version.envVariables?.['PUBSUB_GUARANTEES_STUB'] !== undefined;
 

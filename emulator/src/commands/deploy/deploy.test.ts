@@ -45,7 +45,7 @@ for (const [change, problem] of [
   [{ subscribers: { billing: { ...BILLING, inOrder: false } } }, /loses `inOrder`/],
   [{ republisher: null }, /republisher \(Cloud Run\) is removed/],
 ] as const) {
-  test(`deploy requires --retire for this change: ${problem.source}`, () => {
+  test(`deploy requires --retire for a config change that could lose messages: ${problem.source}`, () => {
     const losses = lossesAfter(change);
     assert.equal(losses.length, 1);
     assert.throws(() => requireNoLoss(losses, ['other']), problem);
@@ -85,7 +85,7 @@ test('--retire cannot accept a change of project, region, database or prefix', (
   }
 });
 
-test('adding a subscriber or removing `once` is not a loss, so --retire matches nothing', () => {
+test('adding a subscriber or removing its \\`once\\` option needs no --retire, and --retire is rejected', () => {
   const losses = lossesAfter({ subscribers: { billing: { ...BILLING, once: false }, audit: BILLING } });
   assert.deepEqual(losses, []);
   assert.throws(() => requireNoLoss(losses, ['billing']), /--retire billing matches nothing/);
@@ -97,7 +97,7 @@ const deletion = (address: string, before: Record<string, unknown>): ResourceCha
   change: { actions: ['delete'], before, after: null },
 });
 
-test('retiring a function does not delete the topic that has its name', () => {
+test('--retire for a function does not authorize deleting a topic with the same name', () => {
   const losses = findLosses({
     resource_changes: [
       deletion('module.functions["reminders"].google_pubsub_subscription.push', { name: 'reminders-push' }),
@@ -107,7 +107,7 @@ test('retiring a function does not delete the topic that has its name', () => {
   assert.throws(() => requireNoLoss(losses, ['reminders']), /--retire reminders --retire topics\/reminders/);
 });
 
-test("retiring a function also accepts the loss of Desk's subscription on its dead letters", () => {
+test("--retire for a function also authorizes deleting Desk's subscription to its dead letters", () => {
   const losses = findLosses({
     resource_changes: [
       {
@@ -164,7 +164,7 @@ test('--destroy cannot be combined with --retire or --check-plan', async () => {
   await assert.rejects(runDeploy({ ...options, checkPlan: 'plan.json' }), /cannot be combined/);
 });
 
-test('--check-plan rejects a loss in any encoding, and every file that is not a complete plan', async () => {
+test('--check-plan rejects a plan that could lose messages, an incomplete plan and a non-plan file', async () => {
   const check = async (content: string | Buffer) =>
     runDeploy({
       with: 'terraform',
@@ -190,7 +190,7 @@ test('--check-plan rejects a loss in any encoding, and every file that is not a 
   }
 });
 
-test('--with gcloud names each line that the script cannot deploy', () => {
+test('deploy --with gcloud reports the line number of each config setting that it does not support', () => {
   const file = write(
     'unsupported.yaml',
     `subscribers:

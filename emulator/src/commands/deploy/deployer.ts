@@ -1,4 +1,4 @@
-/** The interface between `deploy` and the two tools that it can use. */
+/** The interface between the `deploy` command and its two backends, Terraform and gcloud. */
 import type { Config } from '../../config-loader/index.ts';
 import type { Loss } from './losses.ts';
 
@@ -44,7 +44,7 @@ export type Removal = Readonly<{
   database: string | undefined;
   /** The deleted resources that hold no data, such as "function ledger". */
   others: readonly string[];
-  /** Every other resource that stays in the project, with the reason. The texts are in `KEPT`. */
+  /** Every other resource that stays in the project, with the reason. The texts are in `RETAINED_DESCRIPTIONS`. */
   kept: readonly string[];
   /** Call this only after the user has typed the project ID. It can be repeated after an interruption. */
   apply(): Promise<void>;

@@ -3,7 +3,7 @@ import { promptLine } from './prompt.ts';
 import type { Deployer, Removal, DeployTarget } from './deployer.ts';
 import { print } from './run-tool.ts';
 
-/** The descriptions for `Removal.kept` that Terraform and gcloud deployments share. */
+/** The descriptions of resources that `--destroy` does not delete, shared by Terraform and gcloud deployments. */
 export const RETAINED_DESCRIPTIONS = {
   apis: 'the enabled APIs, and the buckets and image repositories that Google created for builds',
   app: 'the App Engine app, which cannot be deleted, with its default service, account, buckets and database',

@@ -53,7 +53,10 @@ export async function readInventory(project: GcloudProject): Promise<Inventory> 
   };
 }
 
-/** Whether a function has its subscription. Until then, the deployment has received no message and stored no record. */
+/**
+ * Whether any function has its push subscription. If none has, the deployment has received no message and stored no
+ * record.
+ */
 export const hasSubscriptions = (
   { functions, subscriptions }: Inventory,
   config: DeployTarget['config'],
@@ -94,7 +97,10 @@ const returnSettingsOf = (variables: Readonly<Record<string, string>>) => ({
   debounces: 'DEBOUNCE_KEY' in variables,
 });
 
-/** Each shared setting takes its value from `desired`, unless a deployed function has a different value. */
+/**
+ * Builds the layout that is currently deployed. A project-wide setting, such as the region, comes from `desired` unless
+ * a deployed function has a different value.
+ */
 export function deployedLayout(
   { functions, subscriptions }: Pick<Inventory, 'functions' | 'subscriptions'>,
   desired: Layout,

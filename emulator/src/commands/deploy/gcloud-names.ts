@@ -8,7 +8,10 @@ export const BUILD_ACCOUNT = 'guarantees-build';
 export type ResourceNames = Readonly<{
   /** Includes retired functions and Desk's worker. */
   functions: readonly string[];
-  /** The accounts that run a function come last, because they are the only trace of a retired function. */
+  /**
+   * The service accounts that run a function are listed, and so deleted, last. They are the only evidence of a function
+   * that was removed from the config file.
+   */
   accounts: readonly string[];
   subscriptions: readonly string[];
   /** Only the dead-letter and return topics. */

@@ -1,4 +1,7 @@
-/** `pubsub-guarantees deploy`: check, package, plan, stop on a possible loss, ask, apply and run the doctor. */
+/**
+ * The `pubsub-guarantees deploy` command. It checks the config, packages the code and plans the changes. Unless the
+ * plan could lose messages, it then asks for confirmation, applies the plan and runs the `doctor` health checks.
+ */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, parse } from 'node:path';
 import {
@@ -29,7 +32,7 @@ export type DeployOptions = Readonly<{
   yes: boolean;
   /** Removes the deployment instead. */
   destroy?: boolean;
-  /** The names whose reported loss the user accepts. */
+  /** The names passed to `--retire`. The user accepts that changing these components may lose messages. */
   retire?: readonly string[];
   /** A file with the output of `terraform show -json`. With it, nothing is deployed. */
   checkPlan?: string;
@@ -148,7 +151,7 @@ function printRetired(losses: readonly Loss[]): void {
 async function printNextSteps(config: DeployTarget['config'], blockers: readonly string[]): Promise<void> {
   const { createApp, image } = config.republisher;
   const steps = [...blockers];
-  // Only Google can confirm that a region lacks a service, so an offline plan does not fail for it.
+  // The built-in region lists may be outdated, so an offline plan only warns about an unsupported region.
   await checkRegion(config).catch((error: unknown) => steps.push((error as Error).message));
   if (deriveTopology(config).republisher !== undefined && !createApp && image === undefined) {
     steps.push(

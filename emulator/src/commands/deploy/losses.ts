@@ -25,7 +25,10 @@ export type Layout = Readonly<{
 export type Loss = Readonly<{
   /** The name that `--retire` takes to accept this loss. Absent if the loss cannot be accepted. */
   name?: string;
-  /** The name of a removed function or subscriber. Retiring that name also accepts this loss. */
+  /**
+   * The name of the removed function or subscriber that causes this loss. Passing that name to `--retire` also accepts
+   * this loss.
+   */
   follows?: string;
   problem: string;
   remedy: string;

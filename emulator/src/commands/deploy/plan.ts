@@ -1,4 +1,4 @@
-/** Finds the losses in the output of `terraform show -json`, and summarizes the plan. */
+/** Finds the changes that could lose messages in the output of `terraform show -json`, and summarizes the plan. */
 import { compareLayouts, type Layout, type Loss } from './losses.ts';
 
 type Attributes = Readonly<Record<string, unknown>> | null;
@@ -87,7 +87,10 @@ function lossOfRemoval(resource: ResourceChange): Loss {
   return { name: owner ?? nameOf(resource), problem, remedy: 'Keep it until it is drained.' };
 }
 
-/** Field settings count too: they are the only trace of a database that Terraform did not create. */
+/**
+ * The resource types that indicate stored data. Firestore field settings are included, because they are the state's
+ * only evidence of a database that Terraform did not create.
+ */
 const DATA_RESOURCE_TYPES =
   /^google_(pubsub_subscription|cloud_tasks_queue|firestore_|redis_instance|sql_database_instance)/;
 
@@ -135,7 +138,7 @@ const RESOURCE_LABELS: Readonly<Record<string, string>> = {
   google_storage_bucket: 'bucket',
 };
 
-/** Resources that are only counted. The first pattern that matches the type applies. */
+/** Labels for resource types that the summary counts instead of listing by name. The first matching pattern applies. */
 const COUNTED_GROUPS: readonly (readonly [RegExp, string])[] = [
   [/_iam_/, 'IAM grants and roles'],
   [/^google_firestore_/, 'index and TTL settings'],

@@ -25,7 +25,7 @@ for (const [feature, file, services] of [
   ['an outbox', withFunction('kind: dedup, env: { OUTBOX: "on" }'), 'Cloud Scheduler'],
   ['Desk', `${withFunction('kind: dedup')}\ndesk: true`, 'Cloud Scheduler'],
 ] as const) {
-  test(`rejects ${feature} in a region without ${services}`, async () => {
+  test(`checkRegion rejects a config that uses ${feature} in a region without ${services}`, async () => {
     await assert.rejects(
       check('europe-north1', file),
       new RegExp(`shop.yaml:2: this file needs ${services}, which europe-north1 .* europe-west1, `),
@@ -34,19 +34,19 @@ for (const [feature, file, services] of [
   });
 }
 
-test('accepts any region for a file that needs only functions, Pub/Sub and Firestore', async () => {
+test('checkRegion accepts any region if the config needs only functions, Pub/Sub and Firestore', async () => {
   const subscriber = 'subscribers: { billing: { topic: orders, once: true, inOrder: true } }';
   await check('europe-north1', `${withFunction('kind: dedup')}\n${subscriber}`);
 });
 
-test('suggests only regions that have every service', async () => {
+test('the error for an unsupported region suggests only regions that have every required service', async () => {
   await assert.rejects(
     check('europe-west4', withFunction('kind: fifo')),
     /needs Cloud Tasks, .* one of: europe-central2, europe-west1, europe-west2, europe-west3, europe-west6\./,
   );
 });
 
-test('accepts a region that Google lists for every missing service', async () => {
+test("checkRegion accepts a region missing from its built-in lists if Google's location APIs list it", async () => {
   await check('europe-west4', LATER, async () => ['europe-west4']);
   await assert.rejects(
     check('europe-west4', LATER, async (api) => (api === 'cloudtasks' ? ['europe-west4'] : undefined)),

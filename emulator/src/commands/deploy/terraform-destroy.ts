@@ -22,7 +22,10 @@ import { print } from './run-tool.ts';
 const STATE_ONLY_REMOVAL_TYPES =
   /^google_(cloud_tasks_queue|project_iam_custom_role|project_service|(firestore|app_engine)_\w+)$/;
 
-/** A conditional grant belongs to this toolkit. An unconditional grant may also have been made by the user. */
+/**
+ * Matches an unconditional grant to the App Engine default account, which the user may also have made. A conditional
+ * grant always belongs to this toolkit.
+ */
 const isDefaultAccountGrant = ({ attributes: { member, condition } }: StateResource): boolean =>
   String(member).endsWith('@appspot.gserviceaccount.com') && ((condition ?? []) as unknown[]).length === 0;
 

@@ -15,7 +15,7 @@ const event = (type: string, addr: string, seconds: number) =>
     hook: { resource: { addr }, action: 'create' },
   });
 
-test('prints each named resource, and the running changes every 30 seconds', () => {
+test('Progress prints a line for a created topic, and lists the unfinished changes every 30 seconds', () => {
   const topic = creation('google_pubsub_topic', 'orders');
   const fields = [creation('google_firestore_field', 'a'), creation('google_firestore_field', 'b')];
   const lines: string[] = [];
@@ -29,7 +29,7 @@ test('prints each named resource, and the running changes every 30 seconds', () 
   assert.deepEqual(lines, ['  [1/3] created topic orders', '  [1/3] waiting for index and TTL settings (2)']);
 });
 
-test('expects longer for many service accounts, and states no time for a small change', () => {
+test('estimateMinutes returns 20 for 100 new service accounts, and no estimate for one new topic', () => {
   const accounts = Array.from({ length: 100 }, (_, index) => creation('google_service_account', `a${index}`));
   assert.equal(estimateMinutes({ resource_changes: accounts }), 20);
   assert.equal(estimateMinutes({ resource_changes: [creation('google_pubsub_topic', 'orders')] }), undefined);

@@ -50,7 +50,7 @@ test("updateFolder changes nothing if it would overwrite an edited file, a user'
   assert.deepEqual(readFolder(out), before);
 });
 
-test('with a damaged record, updateFolder accepts only existing files that are identical', (t) => {
+test('if the hash manifest is corrupt, updateFolder rejects existing files whose content would change', (t) => {
   const out = scratch(t);
   updateFolder(out, filesOf({ a: '1' }));
   writeFileSync(join(out, '.pubsub-guarantees-files.json'), '<<<<<<<');

@@ -77,7 +77,7 @@ function hashOrKind(file: string): string {
   }
 }
 
-/** A missing or damaged record counts as empty, which protects every file. */
+/** A missing or corrupt hash record is treated as empty, so that no existing file is changed or deleted. */
 function readRecord(out: string): ReadonlyMap<string, unknown> {
   try {
     return new Map(Object.entries(JSON.parse(readFileSync(join(out, RECORD_FILE), 'utf8')) as object));
