@@ -15,7 +15,7 @@ const DEAD_LETTER_ATTRIBUTES = [
   ATTRIBUTE.deadLetterSource,
 ];
 
-/** Room for an export of large dead letters. */
+/** Large enough for an export of large dead letters. */
 const MAX_FILE_BYTES = 256 * 1_048_576;
 
 const EXPECTED_FORMAT = 'a Pub/Sub message as JSON on each line: { "data": BASE64, "attributes": { … } }';

@@ -102,10 +102,10 @@ export function virtualClock(startMs: number = START_MS): VirtualClock {
   };
 }
 
-/** Kept from the start: fake timers replace the module's export too. */
+/** Saved at load time, because fake timers also replace the export of `node:timers`. */
 const realSetImmediate = setImmediate;
 
-/** Lets every promise callback that can run, run: a turn of the event loop comes after all of them. */
+/** Waits one turn of the event loop, so that all pending promise callbacks have run. */
 function flushPromises(): Promise<void> {
   return new Promise((resolve) => realSetImmediate(resolve));
 }

@@ -21,8 +21,8 @@ ASSUMPTIONS.unshift({
   },
 });`;
 
-describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, concurrency: true }, () => {
-  test('passes against the fake APIs, and its report states that it did not run on Google Cloud', async (t) => {
+describe('npm run accept', { skip: fullOnly.skip || needsProvider.skip, concurrency: true }, () => {
+  test('the acceptance run passes against fake APIs and reports that it did not run on Google Cloud', async (t) => {
     const options = { enableDelayMs: 1_000, operationMs: 200 };
     const { code, output, report, created, deleted } = await (await startAcceptance(t, { options })).ended;
     assert.equal(code, 0, `${report}\n${output.slice(-3_000)}`);
@@ -37,7 +37,7 @@ describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, conc
     assert.deepEqual(deleted, created);
   });
 
-  test('fails if an assumption about Google Cloud is wrong, and still deletes its project', async (t) => {
+  test('the acceptance run fails on a wrong assumption about Google Cloud, and still deletes its project', async (t) => {
     const preload = `data:text/javascript,${encodeURIComponent(PLANTED)}`;
     const { code, report, created, deleted } = await (await startAcceptance(t, { preload })).ended;
     assert.equal(code, 1);
@@ -48,7 +48,7 @@ describe('the acceptance run', { skip: fullOnly.skip || needsProvider.skip, conc
     assert.deepEqual(deleted, created);
   });
 
-  test('stops the real Terraform on Ctrl-C before it deletes its project', async (t) => {
+  test('the acceptance run stops the real Terraform on Ctrl-C before it deletes its project', async (t) => {
     const { apis, signal, ended } = await startAcceptance(t);
     await until(
       () => apis.calls.some(({ api, method }) => api === 'pubsub' && method === 'PUT'),

@@ -18,7 +18,7 @@ const terraform = terraformThat('echo "planted failure" >&2; exit 1');
 const rejectBilling = ({ path }: Call): Reply | undefined =>
   path.endsWith('/billingInfo') ? failure(400, 'FAILED_PRECONDITION', 'Billing quota exceeded.') : undefined;
 
-describe('the acceptance run', { concurrency: 2 }, () => {
+describe('npm run accept', { concurrency: 2 }, () => {
   const OBSTACLES = {
     'the user declines': [{ answer: 'n' }, /less than US\$2[^]*Cancelled/],
     'the region lacks a service': [{ args: ['--region', 'europe-north1'] }, /--region: .*Cloud Tasks/],
@@ -33,21 +33,21 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     ],
   } as const;
   for (const [obstacle, [setup, message]] of Object.entries(OBSTACLES)) {
-    test(`creates nothing if ${obstacle}`, async (t) => {
+    test(`the acceptance run creates no project if ${obstacle}`, async (t) => {
       const { code, output, created } = await (await startAcceptance(t, { terraform, ...setup })).ended;
       assert.match(output, message);
       assert.deepEqual([code, created], [2, []]);
     });
   }
 
-  test('deletes its project and writes a report after a failure', async (t) => {
+  test('the acceptance run deletes its project and writes a report if Terraform fails', async (t) => {
     const { code, report, created, deleted } = await (await startAcceptance(t, { terraform })).ended;
     assert.match(report, /^# Acceptance run: FAILED against local stand-ins, NOT on Google Cloud\n/);
     assert.match(report, /\| Deploy \| FAILED \|[^]*opens an incident \| not run \|[^]*planted failure/);
     assert.deepEqual([code, created.length, deleted], [1, 1, created]);
   });
 
-  test('stops Terraform and deletes its project on Ctrl-C', async (t) => {
+  test('the acceptance run stops Terraform and deletes its project on Ctrl-C', async (t) => {
     const waiting = terraformThat('echo $$ > "$0.tmp"; mv "$0.tmp" "$0.pid"; exec /bin/sleep 120');
     const { folder, signal, ended } = await startAcceptance(t, { terraform: waiting });
     const pidFile = join(folder, 'terraform.pid');
@@ -59,7 +59,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     assert.throws(() => process.kill(Number(readFileSync(pidFile, 'utf8')), 0), { code: 'ESRCH' });
   });
 
-  test('deletes its project if it is stopped while the project is still being created', async (t) => {
+  test("the acceptance run deletes its project even if SIGTERM arrives during the project's creation", async (t) => {
     let now = 0;
     const { apis, signal, ended } = await startAcceptance(t, {
       terraform,
@@ -83,7 +83,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     operation: [200, { name: 'operations/cp.1', done: true, error: { code: 6, message: 'Already exists.' } }],
   };
   for (const [source, reply] of Object.entries(CONFLICTS)) {
-    test(`sends no further request if the ${source} reports that the project ID already exists`, async (t) => {
+    test(`the acceptance run sends no more requests if the ${source} reports that the project ID is taken`, async (t) => {
       const intercept = (call: Call): Reply | undefined => {
         if (!isCreation(call)) return undefined;
         apis.resources.set(`cloudresourcemanager/projects/${stringOf(call.body['projectId'])}`, {});
@@ -96,7 +96,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
   }
 
   for (const isOurs of [true, false]) {
-    test(`${isOurs ? 'deletes' : 'keeps'} a project ${isOurs ? 'with' : 'without'} its label if the creation has no clear result`, async (t) => {
+    test(`after project creation times out, the acceptance run ${isOurs ? 'deletes' : 'keeps'} a project ${isOurs ? 'with' : 'without'} the run's label`, async (t) => {
       const run = await startAcceptance(t, {
         terraform,
         intercept(call) {
@@ -114,7 +114,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     });
   }
 
-  test('prints the gcloud command that deletes its project if the deletion fails', async (t) => {
+  test('the acceptance run prints a gcloud delete command if it cannot delete its project', async (t) => {
     const intercept = (call: Call): Reply | undefined =>
       call.method === 'DELETE' ? failure(401, 'UNAUTHENTICATED', 'Expired.') : rejectBilling(call);
     const { output, created } = await (await startAcceptance(t, { terraform, intercept })).ended;
@@ -124,7 +124,7 @@ describe('the acceptance run', { concurrency: 2 }, () => {
     );
   });
 
-  test('keeps its project with --keep', async (t) => {
+  test('the acceptance run does not delete its project if --keep is given', async (t) => {
     const setup = { terraform, intercept: rejectBilling, args: ['--keep'] };
     const { output, created, deleted } = await (await startAcceptance(t, setup)).ended;
     assert.ok(output.includes(`billed until you run: gcloud projects delete ${String(created[0])}`), output);

@@ -89,7 +89,7 @@ describe('Terraform changes to an applied deployment:', { skip: there === undefi
     assert.match(await refused({ queues: '["delay-a"]' }, QUEUES), QUEUE);
   });
 
-  test('a queue that moves to draining_queues is kept and passed as DRAINING_QUEUES', async () => {
+  test('a queue that moves to draining_queues is kept and listed in the DRAINING_QUEUES variable', async () => {
     const plan = await planned({ ...APPLIED, queues: '["delay-a"]', draining_queues: '["delay-b"]' });
     assert.doesNotMatch(actionsOf(plan).join('\n'), /google_cloud_tasks_queue\./);
     assert.match(JSON.stringify(plan), /"DELAY_QUEUES":"[^",]*delay-a","DRAINING_QUEUES":"[^",]*delay-b"/);
@@ -135,7 +135,7 @@ describe('Terraform changes to an applied deployment:', { skip: there === undefi
     assert.deepEqual(lost(plan), []);
   });
 
-  test('without prevent_destroy, the `lost` check reports the queue that would be destroyed', async () => {
+  test('without prevent_destroy, the data loss check reports the queue that a plan would destroy', async () => {
     const plan = await changed(
       'modules/delay-queues/main.tf',
       { 'prevent_destroy = true': 'prevent_destroy = false' },

@@ -41,7 +41,7 @@ async function withFakeGcloud(
   return [project, () => readdirSync(state).join('\n'), state];
 }
 
-test('a deployment stops at unsafe changes until they are retired', async (t) => {
+test('deploy stops at a removed function or changed source unless --retire names the function', async (t) => {
   const [project, list] = await withFakeGcloud(t);
   const first = await project.deploy(DEPLOYED, YES, WITH_DOCTOR);
   assert.equal(first.code, 0, first.output);
@@ -61,7 +61,7 @@ test('a deployment stops at unsafe changes until they are retired', async (t) =>
   assert.match(list(), /subscriptions.ledger-dead-letters$/m);
 });
 
-test("removing a function's last policy requires --retire", fullOnly, async (t) => {
+test("deploy requires --retire to remove a function's last policy, such as select", fullOnly, async (t) => {
   const [project, list] = await withFakeGcloud(t);
   const config = (policy: string) =>
     `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due${policy} }\n`;
@@ -123,7 +123,7 @@ test("a dry run prints the config file's warnings", async (t) => {
   assert.match(output, /warning: Behind settle, latest of newest .*Dry run/s);
 });
 
-test('a deployment can change its region until it has subscriptions, and then cannot change its project', async (t) => {
+test('deploy allows a region change before any subscription exists, and rejects a later project change', async (t) => {
   const [project, list, state] = await withFakeGcloud(t);
   const config = `${PLACE}functions:\n  ledger: { kind: fifo, from: orders, to: ordered, maxInstances: 3 }\n`;
   const unavailable = await project.deploy(config.replace('europe-west1', 'europe-west4'), YES);
@@ -150,7 +150,7 @@ test('a deployment can change its region until it has subscriptions, and then ca
   );
 });
 
-test("the plan rejects a user's App Engine service, and warns about exceeding the service account quota", async (t) => {
+test('a dry run rejects an App Engine service that runs another program, and warns about the account quota', async (t) => {
   const [project, , state] = await withFakeGcloud(t);
   const config = `${PLACE}functions:\n  later: { kind: delay, from: orders, to: due }\n`;
   await addVersion(state, { service: 'default', id: 'site', variables: [], serves: true });

@@ -153,19 +153,28 @@ async function runLifecycle(
 const SHORT_SLEEP = 'exec /bin/sleep 2';
 const STRICT: Options = { enableDelayMs: 1000, accountsPerMinute: 5, operationMs: 3000 };
 
-describe('deploying to an empty project and running --destroy works', {
+describe('the Terraform deployment lifecycle in an empty project', {
   ...needsProvider,
   concurrency: true,
 }, () => {
-  test('for the config file that `init` writes', async (t) => runLifecycle(t, initFiles, {}, ''));
+  test('deploy and --destroy succeed for the config file that `init` writes', async (t) =>
+    runLifecycle(t, initFiles, {}, ''));
 
-  test('for every kind of function and Desk', fullOnly, async (t) => runLifecycle(t, completeFiles, {}, ''));
-
-  test('for the config file that `init` writes, with slow APIs and quotas', fullOnly, async (t) =>
-    runLifecycle(t, initFiles, STRICT, SHORT_SLEEP),
+  test(
+    'deploy and --destroy succeed for a config file with every kind of function and Desk',
+    fullOnly,
+    async (t) => runLifecycle(t, completeFiles, {}, ''),
   );
 
-  test('for every kind of function and Desk, with slow APIs and quotas', fullOnly, async (t) =>
-    runLifecycle(t, completeFiles, STRICT, SHORT_SLEEP),
+  test(
+    'deploy and --destroy succeed for the config file from init, despite slow APIs and quotas',
+    fullOnly,
+    async (t) => runLifecycle(t, initFiles, STRICT, SHORT_SLEEP),
+  );
+
+  test(
+    'deploy and --destroy succeed for every kind of function and Desk, despite slow APIs and quotas',
+    fullOnly,
+    async (t) => runLifecycle(t, completeFiles, STRICT, SHORT_SLEEP),
   );
 });

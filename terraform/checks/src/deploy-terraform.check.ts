@@ -128,7 +128,7 @@ describe('before the first deployment', needsProvider, () => {
   });
 });
 
-describe('a deployment', needsProvider, () => {
+describe('during and after the first deployment', needsProvider, () => {
   let first = '';
   before(async () => {
     const name = `${QUEUES}/delay`.replace('cloudtasks/', '');
@@ -143,7 +143,7 @@ describe('a deployment', needsProvider, () => {
     first = await deploys(DEPLOYED, { yes: true }, WITH_DOCTOR);
   });
 
-  test('is applied, checked by the doctor, and stores its state next to the config file', () => {
+  test('deploy applies the plan, runs the doctor and stores the Terraform state next to the config file', () => {
     assert.match(first, /Terraform state: pubsub-guarantees\.tfstate\n/);
     assert.match(
       first,
@@ -152,17 +152,17 @@ describe('a deployment', needsProvider, () => {
     assert.match(readState(), /"name": "billing-return"/);
   });
 
-  test('imports the queue and the role that an earlier --destroy kept', () => {
+  test('deploy imports the queue and the role that an earlier --destroy kept', () => {
     assert.match(first, /update {2}queue delay/);
     assert.match(readState(), /"role_id": "republisher_tasks"/);
   });
 
-  test("keeps four old republisher versions, and the user's own version", () => {
+  test("deploy keeps four old republisher versions and the user's own App Engine version", () => {
     const days = [...apis.resources.keys()].flatMap((key) => /versions\/day-(\d)$/.exec(key)?.[1] ?? []);
     assert.deepEqual(days, ['1', '3', '4', '5', '6']);
   });
 
-  test('cannot be destroyed with a config file that names another project', async () => {
+  test('deploy --destroy stops if the config file names a different project than the deployment', async () => {
     const options = { destroy: true, input: 'unpaid\n' } as const;
     assert.match(
       await stops(DEPLOYED.replace('demo-project', 'unpaid'), options),
@@ -170,7 +170,7 @@ describe('a deployment', needsProvider, () => {
     );
   });
 
-  test('reports every unsafe change and applies nothing, even if the working folder was deleted', async () => {
+  test('deploy reports every unsafe change and applies nothing, even if its working folder was deleted', async () => {
     rmSync(join(project.folder, '.pubsub-guarantees'), { recursive: true });
     const state = readState();
     const output = await stops(UNSAFE, { yes: true, retire: ['renamed'] });
@@ -182,7 +182,7 @@ describe('a deployment', needsProvider, () => {
   });
 
   test(
-    'is protected by prevent_destroy and --check-plan if you run Terraform yourself',
+    'prevent_destroy and --check-plan reject unsafe changes if you run Terraform yourself',
     fullOnly,
     async () => {
       // The previous test left a root module with the unsafe config.
@@ -196,13 +196,17 @@ describe('a deployment', needsProvider, () => {
     },
   );
 
-  test('is unchanged by a dry run, and by deploying the same file again', fullOnly, async () => {
-    const state = readState();
-    const output = await deploys(`${DEPLOYED}  audit: { topic: orders }\n`, { dryRun: true });
-    assert.match(output, /create {2}subscription audit\n/);
-    assert.equal(readState(), state);
-    assert.match(await deploys(DEPLOYED, { yes: true }), /No changes\..*PUBSUB_GUARANTEES=/s);
-  });
+  test(
+    'a dry run leaves the Terraform state unchanged, and redeploying the same file changes nothing',
+    fullOnly,
+    async () => {
+      const state = readState();
+      const output = await deploys(`${DEPLOYED}  audit: { topic: orders }\n`, { dryRun: true });
+      assert.match(output, /create {2}subscription audit\n/);
+      assert.equal(readState(), state);
+      assert.match(await deploys(DEPLOYED, { yes: true }), /No changes\..*PUBSUB_GUARANTEES=/s);
+    },
+  );
 
   for (const [change, config, explanation] of [
     ['a removed subscriber', DEPLOYED.replace(/ {2}mover.*/, ''), /Subscriber "mover" is removed or renamed/],
@@ -215,34 +219,46 @@ describe('a deployment', needsProvider, () => {
     ['another database', `${DEPLOYED}database: { name: other }`, /The database changes/],
     ['a released database', `${DEPLOYED}database: { existing: true }`, /database.* is destroyed/],
   ] as const) {
-    test(`stops and explains the unsafe change if the file has ${change}`, fullOnly, async () => {
-      assert.match(await stops(config, { yes: true }), explanation);
-    });
+    test(
+      `deploy stops and explains the unsafe change if the config file has ${change}`,
+      fullOnly,
+      async () => {
+        assert.match(await stops(config, { yes: true }), explanation);
+      },
+    );
   }
 
-  test('reports a lost state instead of deploying over the existing resources', fullOnly, async (t) => {
-    renameSync(STATE, `${STATE}.away`);
-    t.after(() => renameSync(`${STATE}.away`, STATE));
-    assert.match(
-      await stops(DEPLOYED, { yes: true }),
-      /not in the Terraform state.*subscriptions\/billing.*is lost/s,
-    );
-  });
+  test(
+    'deploy reports a missing Terraform state file instead of overwriting existing resources',
+    fullOnly,
+    async (t) => {
+      renameSync(STATE, `${STATE}.away`);
+      t.after(() => renameSync(`${STATE}.away`, STATE));
+      assert.match(
+        await stops(DEPLOYED, { yes: true }),
+        /not in the Terraform state.*subscriptions\/billing.*is lost/s,
+      );
+    },
+  );
 
-  test('can switch to a Terraform backend only after its state is migrated', fullOnly, async (t) => {
-    t.after(() => rmSync(BACKEND));
-    for (const backend of ['', 'terraform {\n  backend "local" {}\n}\n']) {
-      writeFileSync(BACKEND, backend);
-      assert.match(await stops(DEPLOYED, { yes: true }), /would keep the state in a temporary folder/);
-    }
-    const path = JSON.stringify(join(project.folder, 'elsewhere.tfstate'));
-    writeFileSync(BACKEND, `terraform {\n  backend "local" { path = ${path} }\n}\n`);
-    const [command = ''] = /terraform -chdir.*/.exec(await stops(DEPLOYED, { yes: true })) ?? [];
-    await shell(command);
-    assert.match(await deploys(DEPLOYED, { dryRun: true }), /state: the backend in.*No changes\./s);
-  });
+  test(
+    'deploy accepts a new Terraform backend only after the state has been migrated to it',
+    fullOnly,
+    async (t) => {
+      t.after(() => rmSync(BACKEND));
+      for (const backend of ['', 'terraform {\n  backend "local" {}\n}\n']) {
+        writeFileSync(BACKEND, backend);
+        assert.match(await stops(DEPLOYED, { yes: true }), /would keep the state in a temporary folder/);
+      }
+      const path = JSON.stringify(join(project.folder, 'elsewhere.tfstate'));
+      writeFileSync(BACKEND, `terraform {\n  backend "local" { path = ${path} }\n}\n`);
+      const [command = ''] = /terraform -chdir.*/.exec(await stops(DEPLOYED, { yes: true })) ?? [];
+      await shell(command);
+      assert.match(await deploys(DEPLOYED, { dryRun: true }), /state: the backend in.*No changes\./s);
+    },
+  );
 
-  test('applies unsafe changes if --retire names every affected consumer', async () => {
+  test('deploy applies unsafe changes if --retire names every affected consumer', async () => {
     const output = await deploys(UNSAFE, { yes: true, retire: ['renamed,ledger', 'billing', 'mover'] });
     assert.match(output, /The doctor was skipped/);
     assert.match(output, /Accepted with --retire:.*Function "renamed" is removed or renamed/s);
@@ -251,22 +267,26 @@ describe('a deployment', needsProvider, () => {
     assert.deepEqual(apis.strays, []);
   });
 
-  test('keeps the queue "wake" after its last fifo function is retired', () => {
+  test('deploy keeps the queue "wake" after the last fifo function is retired', () => {
     assert.ok(apis.resources.has(`${QUEUES}/wake`));
     assert.match(readState(), /"name": "wake"/);
   });
 
-  test('can add a policy freely, but removing a policy requires --retire', fullOnly, async () => {
-    const config = (policy: string) =>
-      `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders${policy} }\n`;
-    const debounce = ', debounce: { key: body:/id, wait: 1s, maxWait: 1m }';
-    await deploys(config(''), { yes: true });
-    assert.match(await deploys(config(debounce), { yes: true }), /create {2}subscription quiet-return/);
-    assert.match(
-      await stops(config(''), { yes: true }),
-      /"quiet" loses `debounce`.*"index" loses `debounce`/s,
-    );
-    await deploys(config(''), { yes: true, retire: ['quiet', 'index'] });
-    assert.doesNotMatch(readState(), /quiet-return/);
-  });
+  test(
+    'deploy adds a debounce policy without --retire, but requires --retire to remove it',
+    fullOnly,
+    async () => {
+      const config = (policy: string) =>
+        `${UNSAFE.replace('functions:', `functions:\n  quiet: { kind: delay, from: orders, to: unique${policy} }`)}  index: { topic: orders${policy} }\n`;
+      const debounce = ', debounce: { key: body:/id, wait: 1s, maxWait: 1m }';
+      await deploys(config(''), { yes: true });
+      assert.match(await deploys(config(debounce), { yes: true }), /create {2}subscription quiet-return/);
+      assert.match(
+        await stops(config(''), { yes: true }),
+        /"quiet" loses `debounce`.*"index" loses `debounce`/s,
+      );
+      await deploys(config(''), { yes: true, retire: ['quiet', 'index'] });
+      assert.doesNotMatch(readState(), /quiet-return/);
+    },
+  );
 });

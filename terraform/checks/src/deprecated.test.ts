@@ -34,7 +34,7 @@ async function planOf(name: string, module: object): Promise<Run> {
 }
 
 test(
-  'order.poison and order.gap reach the function, and project_number is optional',
+  'the deprecated inputs order.poison and order.gap still apply, and project_number is optional',
   needsProvider,
   async () => {
     const republisher = {

@@ -56,7 +56,7 @@ function environmentOf({ values }: Planned): Environment {
 
 describe('planned environment variables:', () => {
   for (const { address, values } of ofType('google_cloudfunctions2_function')) {
-    test(`the function ${address} starts with its variables`, () => {
+    test(`the function ${address} accepts its planned environment variables`, () => {
       const environment = environmentOf({ address, type: '', values });
       const config = readFunction(watched(environment), text(at(values, 'build_config', 'entry_point')));
       assert.equal(config['name'], at(values, 'build_config', 'entry_point'));
@@ -86,7 +86,7 @@ describe('planned environment variables:', () => {
     });
   }
 
-  test('a delay function with a policy requires RETURN_TOPIC', () => {
+  test('a delay function with EXPIRE_AFTER requires the RETURN_TOPIC variable', () => {
     const later = ofType('google_cloudfunctions2_function').find(({ values }) => values['name'] === 'later');
     const environment = { ...environmentOf(later!), EXPIRE_AFTER: '10m' };
     assert.throws(() => readFunction(environment, 'delay'), /RETURN_TOPIC is not set/);
@@ -96,7 +96,7 @@ describe('planned environment variables:', () => {
     );
   });
 
-  test('the republisher on App Engine starts with its variables', () => {
+  test('the republisher on App Engine accepts its planned environment variables', () => {
     const [version] = ofType('google_app_engine_standard_app_version');
     const environment = variables(version?.values['env_variables']);
     // App Engine sets these two variables itself.

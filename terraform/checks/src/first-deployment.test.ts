@@ -17,14 +17,14 @@ const planned = (type: string) =>
     resources.filter((each) => each.type === type).map(({ values }) => values),
   );
 
-test('no module reads an attribute of a grant, because the provider rewrites them during the apply', () => {
+test('no module reads an attribute of an IAM grant, because the provider rewrites them during apply', () => {
   for (const { name, resources, locals, outputs, calls } of modules.values()) {
     const source = JSON.stringify([resources, [...locals], [...outputs], [...calls]]);
     assert.equal(/_iam_member\.\w+(\[[^\]]*\])?\.\w+/.exec(source)?.[0], undefined, name);
   }
 });
 
-test('the default App Engine account gets its build roles in conditional bindings, apart from the user’s', () => {
+test('the default App Engine account gets its build roles only through conditional IAM bindings', () => {
   const grants = planned('google_project_iam_member')
     .filter(({ member }) => member === 'serviceAccount:demo-project@appspot.gserviceaccount.com')
     .map((grant) => `${text(grant['role'])} as ${text(at(grant, 'condition', 'title'))}`);

@@ -80,7 +80,7 @@ test('a deployment after --destroy restores the original state', async () => {
   await sameAs(again, whole, 'deployed again');
 });
 
-test('--destroy removes the grant for builds whose condition lacks the upload buckets', async () => {
+test("--destroy removes the build account's grant even if its condition omits the upload buckets", async () => {
   const args = ['--function', 'once:dedup:orders:unique', '--enable-services'];
   const { state } = await all.run(args, { state: empty });
   const isForBuilds = (name: string) => name.endsWith('title=builds');
@@ -92,9 +92,9 @@ test('--destroy removes the grant for builds whose condition lacks the upload bu
   assert.deepEqual(Object.keys(await contents(destroyed.state)).filter(isForBuilds), []);
 });
 
-describe('an interrupted --destroy reaches the same state when it is rerun:', { concurrency: 2 }, () => {
+describe('resuming an interrupted --destroy', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(gone.changes, IS_DEEP)) {
-    test(`after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
+    test(`rerunning --destroy completes it after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await destroy(whole, { failAt: number });
       assert.equal(broken.code, 1);
       assert.equal(broken.changes.length, number, `went on after ${command}`);
@@ -105,7 +105,7 @@ describe('an interrupted --destroy reaches the same state when it is rerun:', { 
   }
 });
 
-test('--destroy changes nothing if a function that it does not name uses the same queues', async () => {
+test('--destroy changes nothing if a function missing from its arguments uses the same queues', async () => {
   const { code, err, changes } = await all.run(
     ['--function', 'orders-once:dedup:orders:orders-unique', '--desk', '--destroy'],
     { state: whole.state },
@@ -115,7 +115,7 @@ test('--destroy changes nothing if a function that it does not name uses the sam
   assert.deepEqual(changes, []);
 });
 
-test('--destroy removes a saga function only if it is named, and keeps its topics', async () => {
+test('--destroy removes a saga function only if --function names it, and keeps its topics', async () => {
   const sagas =
     '--function order-sagas:saga:saga:stock,couriers --enable-services --app-engine-service later'.split(' ');
   const deployed = await all.run(sagas, { state: empty });

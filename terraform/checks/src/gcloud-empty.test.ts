@@ -16,7 +16,7 @@ const empty = await all.project(WITH_APP);
 
 const whole = await all.run(EVERYTHING, { state: empty });
 
-test('one run creates every resource in an empty project', async () => {
+test('one run of gcloud.sh creates every resource in an empty project', async () => {
   assert.equal(whole.code, 0, whole.err);
   assert.ok(whole.changes.length > 100);
   const has = Object.keys(await contents(whole.state));
@@ -51,15 +51,15 @@ const sameAs = async (one: Ran, other: Ran, what: string): Promise<void> => {
   assert.deepEqual(await contents(one.state), await contents(other.state), what);
 };
 
-test('a second run leaves the project unchanged', async () => {
+test('a second run of gcloud.sh leaves the project unchanged', async () => {
   const again = await all.run(EVERYTHING, { state: whole.state });
   await sameAs(again, whole, 'a second run');
 });
 
 // Each case is a separate test, so that it has its own timeout on a busy machine.
-describe('an interrupted deployment reaches the same state when it is rerun:', { concurrency: 2 }, () => {
+describe('resuming an interrupted deployment', { concurrency: 2 }, () => {
   for (const [number, command] of kindsOf(whole.changes, IS_DEEP)) {
-    test(`after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
+    test(`rerunning gcloud.sh completes the deployment after a failure at command ${number}, ${command.slice(0, 60)}`, async () => {
       const broken = await all.run(EVERYTHING, { state: empty, failAt: number });
       assert.equal(broken.code, 1, broken.out);
       assert.equal(broken.changes.length, number, `went on after ${command}`);

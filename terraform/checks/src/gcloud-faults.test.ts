@@ -55,7 +55,7 @@ const DELAYS: readonly (readonly [command: string, error: string])[] = [
   ],
 ];
 for (const [ASKED, REFUSAL] of DELAYS) {
-  test(`${ASKED} is retried while a change propagates`, async () => {
+  test(`gcloud.sh retries "${ASKED}" after a temporary error from Google`, async () => {
     const { code, err, state } = await deploy({ ASKED, REFUSAL, TIMES: '8' });
     assert.equal(code, 0, err);
     assert.deepEqual(Object.keys(await contents(state)), Object.keys(await contents(deployed.state)));
@@ -92,7 +92,7 @@ for (const [ASKED, REFUSAL] of FAILURES) {
   });
 }
 
-test('an account that exists but is not listed yet does not stop a deployment', async () => {
+test("a service account that exists but is missing from gcloud's list does not stop a deployment", async () => {
   const { code, err } = await deploy({ ASKED: 'iam service-accounts list', ANSWER: '' }, deployed.state);
   assert.equal(code, 0, err);
   assert.match(err, /warning: The App Engine default account .* does not exist/);

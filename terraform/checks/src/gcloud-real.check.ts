@@ -165,7 +165,7 @@ test('the script deploys, destroys and redeploys with the real gcloud', {
     assert.equal(code, 0, err.slice(-2_000));
   };
 
-  await t.test('the first run creates every alert and the dashboard', async (step) => {
+  await t.test('the first run of gcloud.sh creates every alert and the dashboard', async (step) => {
     await run(project);
     assert.deepEqual([...delays.keys()], []);
     assert.deepEqual(monitoringTitles(project.resources), await plannedTitles(all, PIPELINE));
@@ -187,7 +187,9 @@ test('the script deploys, destroys and redeploys with the real gcloud', {
 
   // The second run uses a copy of the project, so that it can run concurrently with the other steps.
   for (const [key, resource] of project.resources) copy.resources.set(key, resource);
-  const secondRun = t.test('a second run changes nothing', async () => deployAgain(copy));
+  const secondRun = t.test('a second run of gcloud.sh changes no resource or grant', async () =>
+    deployAgain(copy),
+  );
   for (const title of ['--destroy removes everything that runs', 'a second --destroy succeeds']) {
     await t.test(title, async () => {
       await run(project, '--destroy');
@@ -205,6 +207,8 @@ test('the script deploys, destroys and redeploys with the real gcloud', {
       assert.deepEqual(queueStates(project), ['PAUSED', 'PAUSED']);
     });
   }
-  await t.test('a redeployment restores everything', async () => deployAgain(project));
+  await t.test('deploying again after --destroy restores every resource and grant', async () =>
+    deployAgain(project),
+  );
   await secondRun;
 });

@@ -48,7 +48,7 @@ test('a second run reapplies the settings of existing queues, subscriptions and 
   assert.match(of('alpha monitoring policies update'), /--set-notification-channels=projects\/p\/notif/);
 });
 
-test('a deployment moves traffic to the new revisions, and does not wait for Firestore fields', async () => {
+test('gcloud.sh moves traffic to new revisions and updates Firestore fields asynchronously', async () => {
   const { out } = await run([...PIPE, '--republisher=cloud-run', '--dry-run']);
   assert.match(out, /^gcloud functions deploy pay .* --serve-all-traffic-latest-revision /m);
   assert.match(
@@ -115,7 +115,7 @@ const FIRST: readonly (readonly [title: string, faults: Faults, says: RegExp])[]
   ],
 ];
 for (const [title, faults, says] of FIRST) {
-  test(`${title} ends the run before anything is changed`, async () => {
+  test(`gcloud.sh stops before any change if it finds ${title}`, async () => {
     const { code, err, changes } = await run([...REDIS, ...PIPE], { faults });
     assert.equal(code, 1);
     assert.match(err, says);

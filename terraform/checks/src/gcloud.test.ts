@@ -68,8 +68,8 @@ const against = async (given: Given, more: readonly string[] = []) =>
 const LATER = ['--app-engine-service', 'later'];
 const whole = await against({}, LATER);
 
-describe('the dry run', () => {
-  test('matches the Terraform plan of the example "complete"', async () => {
+describe('gcloud.sh --dry-run', () => {
+  test('the dry run matches the Terraform plan of the example "complete"', async () => {
     const { code, out, err } = await script(['--dry-run', ...COMPLETE]);
     assert.equal(code, 0, err);
     assert.deepEqual(
@@ -78,7 +78,7 @@ describe('the dry run', () => {
     );
   });
 
-  test('matches the Terraform plan of the example "existing-project", apart from enabling APIs', async () => {
+  test('the dry run matches the Terraform plan of the example "existing-project", apart from enabling APIs', async () => {
     const { code, out, err } = await script(['--dry-run', ...EXISTING]);
     assert.equal(code, 0, err);
     const plan = factsOfPlan((await readPlan('existing-project')).resources);
@@ -89,7 +89,7 @@ describe('the dry run', () => {
     );
   });
 
-  test('matches the Terraform plan with Redis, outbox relays and a saga orchestrator', async () => {
+  test('the dry run matches the Terraform plan with Redis, outbox relays and a saga orchestrator', async () => {
     const { code, out, err } = await script(['--dry-run', ...ON_REQUEST]);
     assert.equal(code, 0, err);
     const plan = factsOfPlan(
@@ -102,7 +102,7 @@ describe('the dry run', () => {
     ]);
   });
 
-  test('is reported as different from the plan if a grant is missing or an ack deadline differs', async () => {
+  test('comparing the dry run with the Terraform plan detects a missing grant or a different ack deadline', async () => {
     const { out } = await script(['--dry-run', ...COMPLETE]);
     const plan = factsOfPlan((await readPlan('complete')).resources);
     const without = out
@@ -120,7 +120,7 @@ describe('the dry run', () => {
     ]);
   });
 
-  test('prints the same deployment description as Terraform with --describe', async () => {
+  test('the dry run with --describe prints the same deployment description as Terraform', async () => {
     for (const [name, args] of [
       ['complete', COMPLETE],
       ['existing-project', EXISTING],
@@ -139,7 +139,7 @@ describe('the dry run', () => {
     }
   });
 
-  test('works without gcloud and without built packages', async () => {
+  test('the dry run works without gcloud and without built packages', async () => {
     const { code, err } = await script(['--dry-run', '--packages', '/nowhere', ...COMPLETE], {
       PATH: '/usr/bin:/bin',
     });
@@ -227,7 +227,7 @@ describe('with a fake gcloud', () => {
     ],
   };
   for (const [title, [state, says]] of Object.entries(CHECKS)) {
-    test(`${title} ends the run before anything is changed`, async () => {
+    test(`gcloud.sh stops before any change if it finds ${title}`, async () => {
       const { code, err, changes } = await against(state);
       assert.equal(code, 1);
       assert.match(err, says);

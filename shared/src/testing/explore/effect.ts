@@ -87,19 +87,22 @@ export function effect<Api extends object = Record<string, (...args: unknown[]) 
 export const isEffect = (value: unknown): value is Effect<object> =>
   typeof value === 'object' && value !== null && settings.has(value as Effect<object>);
 
-/** One application of a call. */
+/** An applied call, with the index of the message that caused it. */
 type Applied = AppliedCall & Readonly<{ message: number | undefined }>;
 
 /** The state of an effect during one run. */
 export type Service = Readonly<{
-  /** The double that a process of the run calls. */
+  /** Returns the test double that the given simulated process calls. */
   doubleFor(machine: Pick<Machine, 'call'>): object;
-  /** One call of a method, as a step of that process. */
+  /** Calls a method of the effect as a step of the given process. */
   invoke(machine: Pick<Machine, 'call'>, method: string, args: readonly unknown[]): Promise<unknown>;
   applied: readonly Applied[];
-  /** Each `effect.method` that was dropped because another message had used its key for other arguments. */
+  /**
+   * The `effect.method` name of each call that was ignored because another message had used its idempotency key with
+   * different arguments.
+   */
   sharedKeys: readonly string[];
-  /** Its calls are not compared with those of the run without a fault. */
+  /** If true, the effect's calls are not compared with the calls of the fault-free run. */
   isOptional: boolean;
 }>;
 
@@ -181,7 +184,10 @@ function openService(world: World, name: string, declared: Effect<object>): Serv
   };
 }
 
-/** An object whose methods all go to `call`: those of `fake` where there is one, or else any. */
+/**
+ * Creates an object that forwards every method call to `call`. If `fake` is given, the object has only the methods of
+ * `fake`.
+ */
 export const doubleOf = (
   call: (method: string, args: unknown[]) => Promise<unknown>,
   fake?: object,
@@ -203,7 +209,10 @@ export const doubleOf = (
     },
   );
 
-/** Copies arrays and plain objects, as a network does. `structuredClone` would refuse a callback and change a Buffer. */
+/**
+ * Copies arrays and plain objects, as a network call would. `structuredClone` would reject a callback and convert a
+ * Buffer.
+ */
 function copyOf<Value>(value: Value, ancestors: readonly unknown[] = []): Value {
   if (typeof value !== 'object' || value === null || ancestors.includes(value)) return value;
   const copyPart = (part: unknown): unknown => copyOf(part, [...ancestors, value]);

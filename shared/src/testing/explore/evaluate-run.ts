@@ -30,7 +30,7 @@ export type Seen = Readonly<{
 /** A check that runs at the end of each run. It fails if it returns false, throws or rejects. */
 export type Invariant<Sight extends Seen = Seen> = (seen: Sight) => boolean | void | Promise<boolean | void>;
 
-/** What every run of one exploration has in common. */
+/** The inputs that all runs of one exploration share. */
 export type Scenario = Readonly<{
   effects: Effects;
   messages: readonly Message[];
@@ -46,9 +46,9 @@ export type RunResult = Readonly<{
   violations: readonly Violation[];
   facts: RunFacts;
   unreached: readonly PlannedFault[];
-  /** Every applied call, message and document in full, where the lines of a trace are shortened. */
+  /** Returns the full text of every applied call, published message and document. Trace lines truncate these values. */
   results(): readonly string[];
-  /** An `effect.method` that was applied twice with equal arguments. */
+  /** Returns the name of an `effect.method` that was applied twice with equal arguments, if there is one. */
   repeated(): string | undefined;
   sharedKeys: Service['sharedKeys'];
 }>;
@@ -58,7 +58,7 @@ type FinishedRun = Readonly<{
   observed: Observed;
   services: ReadonlyMap<string, Service>;
   documents: Seen['documents'];
-  /** The documents at the beginning, where all of them are the user's. */
+  /** The initial documents. Set only if all documents in the store belong to the user. */
   before?: Seen['documents'];
 }>;
 
@@ -68,7 +68,8 @@ export async function evaluateRun(
   { baseline }: RunOptions,
 ): Promise<RunResult> {
   const originals = originalsOf(messages);
-  // With several messages a fault may change their order, and so rightly change what is written.
+  // Changed documents are counted only if there is one distinct message. With several messages, a fault can reorder
+  // them and legitimately change the writes.
   const changedCount =
     before !== undefined && originals.every((index) => index === 0)
       ? Object.keys({ ...before, ...documents }).filter((id) => jsonOf(before[id]) !== jsonOf(documents[id]))

@@ -97,7 +97,7 @@ test('explore reports the simplest failing run with a full trace', async () => {
   );
 });
 
-test('EXPLORE replays only the named case, with the same trace every time', async () => {
+test('the EXPLORE environment variable replays only the named case, with the same trace every time', async () => {
   for (let times = 0; times < 100; times += 1) {
     const { failure } = await asked('once/complete#1=crash-before', () =>
       explored({ ...shop, invariants: mailed }),
@@ -106,7 +106,7 @@ test('EXPLORE replays only the named case, with the same trace every time', asyn
   }
 });
 
-test('replaying a passing case or "none" prints the trace of that run', async () => {
+test('explore prints the trace if the EXPLORE variable names a passing case or "none"', async () => {
   const held = await asked('card.charge#1=error', () => explored(shop));
   assert.match(
     held.said,
@@ -116,7 +116,7 @@ test('replaying a passing case or "none" prints the trace of that run', async ()
   assert.match(plain.said, /^explore once: none\n.*once\/claim[^✗]*ack → handled\nall invariants hold$/);
 });
 
-test('EXPLORE reports a step that is never reached, and rejects a malformed case name', async () => {
+test('explore reports an unreachable step in the EXPLORE variable, and rejects a malformed case name', async () => {
   const { said } = await asked('card.charge#7=error', () => explored(shop));
   assert.match(said, /not every step of this case was reached$/);
   for (const name of ['once/claim', 'once/claim#1=fire', 'once/claim#0=error', ',']) {
@@ -166,7 +166,7 @@ test('a run that skips an effect of the fault-free run violates "nothing is lost
   assert.match(failure.message, /0 of 1 calls of mail\.send took effect\. \(message 1\)/);
 });
 
-test('a dead-lettered message does not count as lost', async () => {
+test('explore does not report a dead-lettered message as lost', async () => {
   const { failure } = await explored({
     effects: { mail },
     handler: (given) => async () => {
@@ -320,7 +320,7 @@ test('an async invariant is awaited', async () => {
   assert.equal(failure?.message, TWO_MAILS);
 });
 
-test('two copies of an input message count as one unit of work', async () => {
+test('explore treats two copies of an input message as one message and reports no lost work', async () => {
   const { failure } = await explored({
     ...shop,
     messages: [...messages, ...messages],
@@ -329,7 +329,7 @@ test('two copies of an input message count as one unit of work', async () => {
   assert.equal(failure, undefined);
 });
 
-test('a fault that changes which of two orders gets the last item does not count as lost work', async () => {
+test('explore reports no lost work if a fault changes which of two orders gets the last item in stock', async () => {
   const stock = effect({
     fake() {
       let buyer: string | undefined;
@@ -375,12 +375,12 @@ test('explore rejects a handler that is not a factory, and `documents` for a sta
   });
 });
 
-test('the summary counts the messages that are dead-lettered even without a fault', async () => {
+test("explore's summary counts the messages that are dead-lettered even without a fault", async () => {
   const { said } = await explored({ handler: () => () => Promise.reject(new PermanentError('BAD', 'bad')) });
   assert.match(said, /all invariants hold; messages given up even without a fault: 1$/);
 });
 
-test('the summary warns about a shared idempotency key and an effect that can be applied twice', async () => {
+test("explore's summary warns about a shared idempotency key and an effect that can be applied twice", async () => {
   const { said } = await explored({
     ...shop,
     handler:

@@ -32,10 +32,10 @@ export class ExploreError extends Error {
 export type FailedRun = Readonly<{
   faults: readonly PlannedFault[];
   violation: Violation;
-  /** Played with its lines. */
+  /** The result of running the case with tracing enabled. */
   played: RunResult;
   messages: readonly Message[];
-  /** `run 7 of 41`. */
+  /** The run's position in the search, such as `run 7 of 41`. */
   place: string;
 }>;
 
@@ -123,7 +123,10 @@ function hintFor(invariant: string, played: RunResult): string | undefined {
   }
 }
 
-/** Two runs without a fault differ when the handler reads a clock or draws a random number. */
+/**
+ * Returns an error if two fault-free runs differ, which happens if the handler reads a real clock or uses a random
+ * number.
+ */
 export function findNondeterminism(first: RunResult, second: RunResult): ExploreError | undefined {
   const textsOf = ({ lines, results }: RunResult): readonly string[] => [
     ...lines.map(({ label, text, atMs }) => `${label}  ${text}   (at ${atMs} ms)`),

@@ -14,42 +14,42 @@ import { inSameActivity, type StepKind, type World } from './world.ts';
 export type Call<Value> = Readonly<{
   name: string;
   kind: StepKind;
-  /** What is called, with what: only asked for where the run is traced. */
+  /** Describes the call and its arguments. It is called only if the run is traced. */
   about(): string;
   apply(): Promise<Value>;
-  /** The answer, for the trace. */
+  /** Describes the call's result for the trace. */
   answer(value: Value): string;
-  /** The error of a call that is refused, or whose reply is lost. */
+  /** Creates the error for a call that is rejected or whose reply is lost. */
   lost?(text: string): Error;
 }>;
 
 export type Machine = Readonly<{
-  /** Time as the process sees it. */
+  /** The process's clock. Its timers do not fire while the process is stalled or dead. */
   clock: Clock;
   call<Value>(call: Call<Value>): Promise<Value>;
-  /** Runs `work` in it: what a shared store is asked for from there is a call of this process. */
+  /** Runs `work` in this process, so that its calls to shared stores count as calls of this process. */
   run<Value>(work: () => Value): Value;
   isAlive(): boolean;
-  /** Whether it would take a delivery now. */
+  /** Returns whether the process can take a delivery now: it is alive and not stalled. */
   isAwake(): boolean;
   /** Like `isAwake`, but false in the instant at which a stall ends, when its overdue timers may not have fired yet. */
   hasCaughtUp(): boolean;
   /** Calls back when the process dies, or immediately if it is already dead. */
   onDeath(callback: () => void): void;
-  /** Names that no other process gives: for owners and the like. */
+  /** Returns an ID that is unique across all processes, for example for a lease owner. */
   newId(): string;
 }>;
 
 const machineStorage = new AsyncLocalStorage<Machine>();
 
-/** The process that makes the current call. */
+/** Returns the simulated process that makes the current call. */
 export function currentMachine(): Machine {
   const machine = machineStorage.getStore();
   if (machine === undefined) throw new Error('A store was called from outside a simulated process.');
   return machine;
 }
 
-/** How long a call takes. */
+/** The virtual duration of each call. */
 const CALL_MS = 1;
 /** Longer than a lease (30 s) and the ack deadline (60 s), so another process takes over during a stall. */
 export const STALL_MS = 75_000;
@@ -81,7 +81,7 @@ export function startMachine(world: World, name: string): Machine {
       after: (milliseconds, callback) => process.clock.after(milliseconds, inSameActivity(callback)),
     },
     call<Value>({ name: called, kind, about, apply, answer, lost: lostBy }: Call<Value>): Promise<Value> {
-      // A call that ran beside the one at which the process died is never made.
+      // A dead process makes no more calls, even if they were concurrent with the call at which it died.
       if (!process.alive() || world.isHalted()) return new Promise(() => {});
       const { id, fault } = world.step(called, kind);
       const activity = world.current();
@@ -102,7 +102,7 @@ export function startMachine(world: World, name: string): Machine {
         await sleep(clock, CALL_MS);
         const faultSuffix = fault === undefined ? undefined : RESULT_SUFFIXES[fault];
         try {
-          // What arrives late is applied by a timer, and yet is the work of the delivery that sent it.
+          // A timer applies a late call, but the call still belongs to the delivery that sent it.
           const isLate = fault === 'late' && activity !== undefined;
           const value = await (isLate ? world.within(activity, apply) : apply());
           if (world.isTraced) world.say(`${about()} → ${answer(value)}${faultSuffix ?? ''}`, activity);
@@ -135,7 +135,7 @@ const NETWORK_FAULTS: Readonly<Partial<Record<FaultKind, Fault>>> = {
   late: { kind: 'delayed', byMs: LATE_MS },
 };
 
-/** The line of the trace for a fault that shows before the call is applied; undefined for the others. */
+/** Returns the trace line for a fault that occurs before the call is applied, or undefined for any other fault. */
 export function describeFault(fault: FaultKind, name: string, about: () => string): string | undefined {
   switch (fault) {
     case 'duplicate':

@@ -14,7 +14,7 @@ export type GivenMessage =
   | (Omit<MessageParts, 'data'> & Readonly<{ data?: unknown; topic?: string }>)
   | Message;
 
-/** The topic that messages come in by, and its subscription. */
+/** The topic and subscription of the incoming messages. */
 export const TOPIC = 'projects/explore/topics/in';
 export const SOURCE = 'projects/explore/subscriptions/in';
 

@@ -22,7 +22,9 @@ export type MessageOutcome = string | undefined;
 /** A published message. `topic` is the topic ID without its project. `atMs` is milliseconds since the run began. */
 export type PublishedMessage = OutgoingMessage & Readonly<{ atMs: number }>;
 
-/** What a fencing token belongs to, and whether the handler may be called again under the same one. */
+/**
+ * `lease` names the resource that a fencing token protects. `mayRerun` allows another handler call with the same token.
+ */
 type Lease = Readonly<{ lease: string; mayRerun: boolean }>;
 
 export type Observed = Readonly<{
@@ -31,20 +33,20 @@ export type Observed = Readonly<{
   outcomes: readonly MessageOutcome[];
   /** Records that the handler starts under a lease. Call the returned function when the handler finishes. */
   began(message: number, context: Pick<Context, 'fencingToken' | 'signal'>, how: Lease): () => void;
-  /** Under this `dedupId` a message leaves that belongs to the one that came in. */
+  /** Attributes the outgoing message with this `dedupId` to the given incoming message. */
   owns(dedupId: string, message: number): void;
-  /** The store has this message as done. */
+  /** Records that the store has marked this message as done. */
   recorded(message: number): void;
-  /** The handler's work on this message is done: it may be acknowledged. */
+  /** Records that the handler has finished this message, so it may be acknowledged. */
   completed(message: number): void;
   isCompleted(message: number): boolean;
-  /** Pub/Sub has taken an acknowledgement. */
+  /** Records that Pub/Sub has received the message's acknowledgement. */
   acked(message: number, outcome: Outcome): void;
-  /** How the work of a message has ended, where its acknowledgement does not say. */
+  /** Records a message's final outcome if the acknowledgement does not show it, as for a job or a saga. */
   ended(message: number, how: string): void;
-  /** Pub/Sub has taken a publish that was made for this message. Returns the ID that it gives. */
+  /** Records a publish that Pub/Sub accepted on behalf of this incoming message, and returns the new message ID. */
   sent(published: OutgoingMessage, message: number | undefined): string;
-  /** What a process of the run publishes with. */
+  /** Returns the publisher of a simulated process. */
   publisherFor(machine: Machine): Publisher;
   facts(): RunFacts;
 }>;
@@ -52,7 +54,7 @@ export type Observed = Readonly<{
 export const DEAD_LETTER_TOPIC = 'dead-letters';
 const FAILED_OUTCOME_PATTERN = /^(?:dead |saga compensated)/;
 
-/** `routeInternally` takes a publish that the run delivers itself, and returns false for any other. */
+/** `routeInternally` returns true if the run delivers a published message itself, and false otherwise. */
 export function observe(
   world: World,
   messages: number,

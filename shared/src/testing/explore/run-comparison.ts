@@ -4,18 +4,18 @@
  */
 import { BUILT_IN_INVARIANTS, type World } from './world.ts';
 
-/** How many different things were done, by `effect.method` or by topic. */
+/** The number of distinct calls per `effect.method`, or of distinct messages per topic. */
 type Counts = ReadonlyMap<string, number>;
 
 type MessageFacts = Readonly<{
   isCompleted: boolean;
   /** Whether the message ended as a dead letter, a dead job or a compensated saga. */
   isGivenUp: boolean;
-  /** Calls with different arguments. */
+  /** The number of calls with distinct arguments, per `effect.method`. */
   effects: Counts;
-  /** Messages with different `dedupId`s. */
+  /** The number of messages with distinct `dedupId`s, per topic. */
   published: Counts;
-  /** How many documents differ from the beginning. Known only where the run has one piece of work. */
+  /** The number of documents that the run changed. It is set only if the run has one distinct input message. */
   changed?: number;
 }>;
 

@@ -35,10 +35,10 @@ export type RunSetup<Given> = Scenario &
 
 type StartedProcess = RunningProcess & Readonly<{ service: Service }>;
 
-/** Returns a process that is awake, another one than `avoid` where there is one. */
+/** Returns a process that is not stalled, preferably a different process than `avoid`. */
 type PickProcess = (avoid?: Machine) => StartedProcess;
 
-/** Two processes: while one stalls, the other one takes over. */
+/** Two processes are needed, so that the second can take over while the first is stalled. */
 const PROCESSES = 2;
 const RUN_LIMIT_MS = 3_600_000;
 const POLL_INTERVAL_MS = 15_000;
@@ -100,7 +100,7 @@ async function runCase<Given>(
     machine.onDeath(() => void start(slot));
     return started;
   };
-  // The second process begins when it is needed: most runs need one.
+  // The second process starts on demand, because most runs need only one process.
   const pick: PickProcess = (avoid) => {
     const chosen = slots.find(({ machine }) => machine.isAwake() && machine !== avoid);
     if (chosen !== undefined) return chosen;
@@ -153,7 +153,7 @@ async function runUntil(
 ): Promise<boolean> {
   const { clock } = world;
   const milestones = [clock.now(), ...dueTimes.filter((due) => due !== undefined)].toSorted((a, b) => a - b);
-  /** Pauses double while a message is not due yet, so a month costs some twenty passes. */
+  /** The wait doubles while no message is due, so a one-month delay takes only about 20 passes. */
   const waitForNextPass = (everyMs: number): Promise<void> => {
     const now = clock.now();
     const last = milestones.findLast((milestone) => milestone <= now) ?? now;
@@ -171,7 +171,7 @@ async function runUntil(
     void repeat(name, everyMs, passIndex);
   const waitUntilFinished = async (): Promise<true> => {
     while (!isFinished()) {
-      // Starts the second process when the first one stalls: a worker gets no delivery that would.
+      // Starts the second process if the first is stalled. A job worker receives no delivery that would start it.
       pick();
       await waitForNextPass(POLL_INTERVAL_MS);
     }
@@ -190,7 +190,7 @@ type BackgroundWork<Value> = Readonly<{
   work(service: Service): Promise<Value>;
 }>;
 
-/** A pass or a task, in one of the processes. Rejects when its process dies. */
+/** Runs a background pass or a task in a simulated process. Rejects if that process dies. */
 function runInBackground<Value>(
   world: World,
   pick: PickProcess,

@@ -33,12 +33,12 @@ export type Limits = Readonly<{ depth: 1 | 2; runs: number; seed: number }>;
 
 type Case = readonly PlannedFault[];
 
-/** Where cases are played: in memory, or on the local stack. */
+/** Runs cases, either in memory or on the local stack. */
 export type Level = Readonly<{
   messages: readonly Message[];
-  /** Whether two runs of one case are equal. Then only a case that has failed is played with a trace. */
+  /** Whether two runs of one case are identical. If so, a case runs with tracing only after it has failed. */
   isDeterministic: boolean;
-  /** The order of single faults. By fault, crashes come first: their traces are the easiest to read. */
+  /** The order of single faults. `by fault` runs crashes first, because their traces are the easiest to read. */
   order: 'by fault' | 'by step';
   play(faults: Case, options: RunOptions): Promise<RunResult>;
 }>;
@@ -132,7 +132,7 @@ async function assertDeterministic(level: Level, faultFreeRun: RunResult): Promi
   if (difference !== undefined) throw difference;
 }
 
-/** Every fault at these steps, by its kind and then in the order of the steps. */
+/** Returns every possible fault at these steps, sorted by fault kind and then by step. */
 const faultsAt = (steps: readonly Step[]): readonly PlannedFault[] =>
   FAULT_KINDS.flatMap((kind) =>
     steps.filter((step) => step.faults.includes(kind)).map(({ id }) => ({ step: id, kind })),
@@ -144,12 +144,12 @@ function pairsStartingWith(single: Case, steps: readonly Step[]): readonly Case[
   return faultsAt(steps.slice(faultIndex + 1)).map((second) => [...single, second]);
 }
 
-/** At most `runs` of the cases, in their order. */
+/** Returns a random sample of at most `runs` cases, in their original order. */
 function sampleCases(cases: readonly Case[], runs: number, seed: number): readonly Case[] {
   if (cases.length <= runs) return cases;
   const random = randomFrom(seed);
   const indices = Array.from(cases.keys());
-  // The first places of a shuffle: https://en.wikipedia.org/wiki/Fisher–Yates_shuffle
+  // A partial Fisher–Yates shuffle of the first `runs` positions: https://en.wikipedia.org/wiki/Fisher–Yates_shuffle
   for (let index = 0; index < runs; index += 1) {
     const other = index + random.upTo(indices.length - index);
     [indices[index], indices[other]] = [indices[other] as number, indices[index] as number];

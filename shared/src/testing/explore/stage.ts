@@ -24,16 +24,17 @@ import { BUILT_IN_INVARIANTS, type StepKind, type World } from './world.ts';
 export type RunContext = Readonly<{
   world: World;
   observed: Observed;
-  /** The messages that come in. */
+  /** The incoming messages. */
   messages: readonly Message[];
-  /** What the store holds at the beginning. */
+  /** The store's initial documents. */
   documents: Readonly<Record<string, unknown>>;
-  /** The place of a message among those that came in, by its ID. */
+  /** Returns the index of an incoming message, which is looked up by its ID. */
   indexOf(message: Message): number | undefined;
-  /** A due time that the handler must not be called before. Milliseconds since the epoch. */
+  /** Returns the earliest time at which the handler may receive the message, in milliseconds since the epoch. */
   dueMs(message: Message): number | undefined;
   /**
-   * Something that runs by itself, as a task: in one of the processes, about that message. Rejects when its process dies.
+   * Runs background work, such as a task, in a simulated process on behalf of message `index`. Rejects if that process
+   * dies.
    */
   run<Value>(
     kind: string,
@@ -42,19 +43,19 @@ export type RunContext = Readonly<{
   ): Promise<Value>;
 }>;
 
-/** What a process of the service runs. */
+/** The functions that each simulated process runs. */
 export type Service = Readonly<{
   deliver: Deliver;
-  /** What runs beside deliveries, in one of the processes. */
+  /** Periodic background work, such as a sweep. Each pass runs in one process. */
   passes?: readonly Pass[];
-  /** What a due task brings back; answers with the status of HTTP. */
+  /** Handles a due task and returns the HTTP status. */
   task?(task: Task): Promise<Readonly<{ status: number }>>;
-  /** Ends what the process runs by itself, when no work is left. */
+  /** Stops the process's background work. It is called when no work is left. */
   stop?(): void;
 }>;
 
 export type Pass = Readonly<{
-  /** `sweep`, `relay`. */
+  /** For example, `sweep` or `relay`. */
   name: string;
   everyMs: number;
   run(): Promise<unknown>;
@@ -62,20 +63,23 @@ export type Pass = Readonly<{
 
 /** The stores of one run. */
 type OpenedStage<Given> = Readonly<{
-  /** Starts a process. `handler` is the user's, made for this process. */
+  /** Starts a process. `handler` is the user's handler, created for this process. */
   start(machine: Machine, publisher: Publisher, handler: Given): Service;
-  /** Whether a publish comes in again as a delivery, at its `deliverAt` if it has one, whatever its topic. Default: no. */
+  /**
+   * Returns whether a published message is delivered back to the handler, regardless of its topic. The delivery waits
+   * for its `deliverAt`, if it has one. Default: false.
+   */
   routes?(message: OutgoingMessage): boolean;
-  /** Whether work is left that no message stands for. Default: none is. */
+  /** Returns whether stored work remains, apart from unacknowledged messages. Default: false. */
   hasWork?(): boolean;
-  /** What is stored, for the user's invariants. Default: nothing. */
+  /** Returns the stored documents for the user's invariants. Default: none. */
   documents?(): Readonly<Record<string, unknown>>;
-  /** Promises that are known only at the end. */
+  /** Checks the guarantees that can be evaluated only at the end of the run. */
   check?(): void;
 }>;
 
 export type Stage<Given> = Readonly<{
-  /** Whether its handler has a transaction. */
+  /** Whether the stage gives the handler a transaction. */
   hasDocuments?: true;
   open(runContext: RunContext): OpenedStage<Given>;
 }>;
@@ -84,7 +88,7 @@ export const CONSUMER = 'handler';
 /** The time limit of a delivery, below the ack deadline. */
 const HANDLER_TIMEOUT = '55s';
 
-/** Delivers to the handler on the clock of its process, as a receiver does. */
+/** Returns a function that delivers a message to the handler as a receiver does, using the process's clock. */
 export const deliverTo =
   (handler: Handler, { clock }: Pick<Machine, 'clock'>) =>
   (message: Message): Promise<Outcome> =>
@@ -96,16 +100,19 @@ export const deliverTo =
       handlerTimeout: HANDLER_TIMEOUT,
     });
 
-/** Wraps the handler to record when it starts and finishes. `leaseOf` names the resource that its token belongs to. */
+/** Wraps the handler to record when it starts and finishes. */
 export function observeHandler<Received extends Message, Given extends Context>(
   { world, observed, indexOf, dueMs }: RunContext,
   handler: (message: Received, context: Given) => Promise<Outcome>,
   options: Readonly<{
-    /** What says that it is done: its acknowledgement, or a commit, within which it may be called again. */
+    /**
+     * The event that completes the work: the handler's acknowledgement, or a commit. Before a commit, the handler may
+     * be called again.
+     */
     endsBy: 'ack' | 'commit';
-    /** Whether it runs under a lease. */
+    /** Whether the handler runs under a lease. */
     isLeased: boolean;
-    /** Something around it holds a message back until it is due. */
+    /** Whether middleware holds each message back until it is due. */
     isTimed?: boolean;
   }>,
 ): (message: Received, context: Given) => Promise<Outcome> {
@@ -147,7 +154,10 @@ export function observeHandler<Received extends Message, Given extends Context>(
   };
 }
 
-/** Runs `work` as being about that message: a held one runs in the delivery of another. */
+/**
+ * Runs `work` on behalf of the given message. A held message needs this, because it runs during another message's
+ * delivery.
+ */
 export function runForMessage<Value>(
   { world, indexOf }: Pick<RunContext, 'world' | 'indexOf'>,
   message: Message,
@@ -159,7 +169,7 @@ export function runForMessage<Value>(
   return world.within({ ...activity, message: index }, work);
 }
 
-/** What the message of the current delivery is called in a trace. */
+/** Returns the name that a trace uses for the message of the current delivery. */
 export function currentMessageName({ world, messages }: RunContext): string {
   const message = messages[world.current()?.message ?? -1];
   if (message === undefined) return '';
@@ -188,7 +198,7 @@ export function storeSteps<Store extends object>(
   return { ...store, ...Object.fromEntries(wrapped) };
 }
 
-/** One call of a store. */
+/** Makes one store call as a step of the process. */
 export const storeCall = <Value>(
   machine: Machine,
   name: string,

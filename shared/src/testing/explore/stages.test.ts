@@ -97,7 +97,7 @@ test('inbox: transactional writes are applied once, and the returned messages ar
   });
 });
 
-test('inbox: a counter that is kept in memory outside the transaction breaks an invariant', async () => {
+test('inbox: explore fails a handler that keeps a counter in memory, outside the transaction', async () => {
   const failure = await failureOf({
     stage: 'inbox',
     handler: selling(false),
@@ -391,7 +391,7 @@ test('pull: only ack() acknowledges a message, even if it is called after the li
   assert.match(failure?.message ?? '', /After one virtual hour, a message is not acknowledged/);
 });
 
-test('outbox: a write in a separate transaction after a "seen" marker is reported as lost', async () => {
+test('outbox: explore reports lost work if a handler commits a "seen" marker before its real write', async () => {
   const failure = await failureOf({
     stage: 'outbox',
     handler:

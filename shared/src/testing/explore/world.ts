@@ -45,15 +45,17 @@ const FAULTS_BY_STEP_KIND: Readonly<Record<StepKind, readonly FaultKind[]>> = {
 
 /** A delivery, or a pass of a sweep, a relay or a worker. */
 export type Activity = Readonly<{
-  /** `delivery 2`. */
+  /** The activity's name in the trace, such as `delivery 2`. */
   label: string;
-  /** What distinguishes its steps: empty for the first delivery. */
+  /** The suffix of the activity's step IDs. It is empty for the first delivery. */
   suffix: string;
-  /** The place of its message among those that came in, from 0; undefined of a pass. */
+  /** The zero-based index of the activity's incoming message, or undefined for a pass. */
   message: number | undefined;
   /** Calls so far, by name. */
   counts: Map<string, number>;
-  /** Starts it a second time, in another process, after so many milliseconds. Absent where nothing would. */
+  /**
+   * Starts the activity again in another process after `afterMs`. It is absent if the activity cannot be duplicated.
+   */
   repeat?: ((afterMs: number) => void) | undefined;
 }>;
 
@@ -65,27 +67,27 @@ export type Violation = Readonly<{ invariant: string; text: string; message?: nu
 
 export type World = Readonly<{
   clock: VirtualClock;
-  /** In the order in which they began. */
+  /** The steps, in the order in which they began. */
   steps: readonly Step[];
   lines: readonly Line[];
   violations: readonly Violation[];
-  /** Whether `say` is of use: texts cost time. */
+  /** Whether `say` records trace lines. Check it first, because formatting a line is slow. */
   isTraced: boolean;
   hasFaults: boolean;
-  /** The calls of effects that have not been answered, but for optional ones. */
+  /** The calls to non-optional effects that have not returned yet. */
   unanswered: Set<Readonly<{ name: string; activity: Activity | undefined }>>;
   /** Whether an endless loop was detected. After that, no call returns. */
   isHalted(): boolean;
   current(): Activity | undefined;
   /** Runs `work` as a part of the activity. */
   within<Value>(activity: Activity, work: () => Value): Value;
-  /** A delivery or a pass that begins. Deliveries of all messages are counted together. */
+  /** Starts a delivery or a pass. Deliveries are numbered across all messages. */
   begin(kind: string, message: number | undefined, repeat?: Activity['repeat']): Activity;
-  /** Registers a step of the current activity, and says what is planned for it. */
+  /** Registers a step of the current activity, and returns its ID and planned fault. */
   step(name: string, kind: StepKind): Readonly<{ id: string; fault: FaultKind | undefined }>;
   say(text: string, activity?: Activity): void;
   broke(invariant: string, text: string, message?: number): void;
-  /** Planned faults whose step never came. */
+  /** Returns the planned faults whose step was never reached. */
   unreached(): readonly PlannedFault[];
 }>;
 
@@ -94,10 +96,10 @@ const activities = new AsyncLocalStorage<Activity>();
 /** The limit per name and delivery. At one millisecond per call, the time limit alone would allow millions of calls. */
 const MAX_CALLS = 5_000;
 
-/** Where a call comes from that no delivery and no pass has made. */
+/** The activity name for calls made outside any delivery or pass. */
 const BACKGROUND = 'background';
 
-/** As `callback`, in the activity that asks for it. */
+/** Binds `callback` to the current activity. */
 export const inSameActivity = (callback: () => void): (() => void) => {
   const activity = activities.getStore();
   return activity === undefined ? callback : () => activities.run(activity, callback);

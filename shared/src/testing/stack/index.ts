@@ -67,7 +67,7 @@ export async function exploreOnStack<Given extends Effects = Record<never, never
   const level: Level = {
     messages: scenario.messages,
     isDeterministic: false,
-    // The next process loads while the faults between two crashes are played.
+    // In this order, a replacement process can load while the other faults between two crashes run.
     order: 'by step',
     async play(faults, runOptions) {
       try {

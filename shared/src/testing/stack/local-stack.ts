@@ -36,7 +36,7 @@ export const ACTIONS: Readonly<Partial<Record<FaultKind, Action>>> = {
   error: { type: 'fail', code: 'DEADLINE_EXCEEDED' },
 };
 
-/** For a service that the stack does not run: without a variable its client would call Google. */
+/** Used for a service that the stack does not run. Without an emulator address, its client would call Google. */
 const UNREACHABLE_ADDRESS = '127.0.0.1:1';
 
 export const environmentFor = ({ addresses }: LocalStack): Readonly<Record<string, string>> => ({
@@ -50,7 +50,10 @@ export const environmentFor = ({ addresses }: LocalStack): Readonly<Record<strin
 export const kindOf = ({ method }: Rpc): StepKind =>
   /^(?:Get|List|BatchGet|Begin)|Query$/.test(method) ? 'read' : 'write';
 
-/** `orders/17` for a document, `topics/receipts` for a topic; a hash is cut to its beginning. */
+/**
+ * Returns a short resource name, such as `orders/17` for a document or `topics/receipts` for a topic. A hash is
+ * truncated.
+ */
 export const resourceOf = ({ resource }: Rpc): string =>
   resource
     .replace(/^projects\/[^/]+\/(?:databases\/[^/]+(?:\/documents\/?)?)?/, '')

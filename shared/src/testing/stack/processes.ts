@@ -10,30 +10,33 @@ import { codeOf, PermanentError, textOf } from '../../core/errors.ts';
 import type { ServiceResponse, EffectCall, FromService, ToService } from './protocol.ts';
 
 export type ServiceProcess = Readonly<{
-  /** One request at a time. Resolves with undefined when the process has ended. */
+  /** Sends a request. Only one may be pending at a time. Resolves to undefined if the process has exited. */
   ask(
     request: ToService,
     onEffect?: (call: EffectCall) => Promise<unknown>,
   ): Promise<ServiceResponse | undefined>;
   tell(request: ToService): void;
-  /** SIGKILL. Resolves when the process is gone. */
+  /** Sends SIGKILL and resolves when the process has exited. */
   kill(): Promise<void>;
   isAlive(): boolean;
   isBusy(): boolean;
-  /** The end of its standard error, unless it was killed. */
+  /** Returns the last part of the process's standard error, or undefined if it was killed. */
   describeExit(): string | undefined;
 }>;
 
 export type Processes = Readonly<{
-  /** The oldest process that works on nothing. */
+  /** Returns the oldest idle process. */
   idle(): ServiceProcess;
   close(): Promise<void>;
 }>;
 
-/** Processes that load ahead, from the first crash on. */
+/** The number of replacement processes that start in advance, after the first crash. */
 const SPARE_PROCESSES = 2;
 const MAX_STDERR_LENGTH = 2_000;
-/** Flags by which Node finds and reads modules. Those of a test runner or a debugger must not be passed on. */
+/**
+ * The Node flags that control module loading. Other flags, such as those of a test runner or debugger, must not be
+ * passed on.
+ */
 const MODULE_LOADING_FLAGS =
   /^(?:-C|-r|--conditions|--import|--require|--(?:experimental-)?(?:loader|strip-types|transform-types))(?:=|$)/;
 
@@ -57,7 +60,7 @@ export function startProcesses(module: URL, variables: Readonly<Record<string, s
 function startProcess(module: URL, variables: Readonly<Record<string, string>>): ServiceProcess {
   const main = new URL(`service-main${extname(import.meta.filename)}`, import.meta.url);
   const child = fork(main, [module.href], {
-    // Node's own default place for the cache: https://nodejs.org/api/module.html#module-compile-cache
+    // This is Node's default directory for the compile cache: https://nodejs.org/api/module.html#module-compile-cache
     env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env, ...variables },
     execArgv: process.execArgv.filter((flag, index, flags) =>
       MODULE_LOADING_FLAGS.test(flag.startsWith('-') ? flag : (flags[index - 1] ?? '')),
@@ -85,7 +88,7 @@ function startProcess(module: URL, variables: Readonly<Record<string, string>>):
       resolve();
     }),
   );
-  // A message to a process that has just died is lost: its end is the answer.
+  // Send errors are ignored. If the process has just died, its `close` event settles the request.
   const sendMessage = (request: ToService): void => void child.send(request, () => {});
   const serve = async (effect: EffectCall): Promise<void> => {
     const { call } = effect;

@@ -2,9 +2,9 @@
 import type { Message } from '../../core/message.ts';
 
 export type ToService = Readonly<
-  /** A run begins: the process makes its handler anew, with doubles of these effects. */
+  /** Starts a run. The process creates a new handler with test doubles for these effects. */
   | { kind: 'begin'; effects: readonly string[] }
-  /** How far the stack's clock is ahead of the machine's. */
+  /** Sets how far the stack's clock is ahead of the system clock. */
   | { kind: 'clock'; aheadMs: number }
   | { kind: 'deliver'; message: Message }
   | { kind: 'sweep' }
@@ -20,7 +20,10 @@ export type EffectCall = Readonly<{
   args: unknown[];
 }>;
 
-/** The answer to `begin`, `deliver` and `sweep`. `isDone`: the message is acknowledged, or the sweep has left nothing due. */
+/**
+ * The response to `begin`, `deliver` and `sweep`. `isDone` is true if the message is acknowledged, or if the sweep
+ * finished all due work.
+ */
 export type ServiceResponse = Readonly<{ kind: 'answer'; isDone: boolean; text: string }>;
 
 export type FromService = EffectCall | ServiceResponse;

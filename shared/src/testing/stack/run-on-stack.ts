@@ -36,10 +36,10 @@ import type { ServiceResponse, EffectCall, ToService } from './protocol.ts';
 
 export type StackRunSetup = Scenario & Readonly<{ stack: LocalStack; processes: Processes }>;
 
-/** A delivery or a sweep in its process. `index` is the place of a delivery's message. */
+/** A delivery or sweep that a process is running. `index` is the index of the delivered message. */
 type Work = Readonly<{ process: ServiceProcess; activity: Activity; index: number | undefined }>;
 
-/** The pauses after the rounds of deliveries: each longer than a lease, and an hour together. */
+/** The waits after each round of deliveries. Each is longer than a lease, and they add up to one hour. */
 const ROUND_DELAYS_MS = [75_000, 75_000, 150_000, 300_000, 600_000, 1_200_000, 1_200_000];
 /** A gRPC call does not identify its message, so all work counts toward the first message and totals are compared. */
 const FIRST_MESSAGE = 0;
@@ -64,7 +64,7 @@ export async function runOnStack(
   const services = openServices(world, setup.effects);
   const observed = observe(world, messages.length, services, () => false);
   const initializedProcesses = new Set<ServiceProcess>();
-  /** The last one runs; those before it have stalled. */
+  /** The last entry is running. All earlier entries are stalled. */
   const activeWork: Work[] = [];
 
   const setClock = (process: ServiceProcess): void =>
@@ -127,7 +127,7 @@ export async function runOnStack(
     return world.within(work.activity, () => services.get(effect)?.invoke({ call }, method, args));
   };
 
-  /** Has an idle process do one delivery or sweep. The answer is undefined when the process died. */
+  /** Runs one delivery or sweep in an idle process. The response is undefined if the process died. */
   const perform = async (
     request: ToService,
     index?: number,

@@ -68,7 +68,7 @@ async function sweep(): Promise<void> {
 }
 
 function respond(response: Omit<ServiceResponse, 'kind'>): void {
-  // A process that is killed writes no cache by itself.
+  // Writes the compile cache now, because a killed process cannot write it on exit.
   flushCompileCache();
   send({ kind: 'answer', ...response });
 }

@@ -8,7 +8,7 @@ import { generatedFiles } from './files.ts';
 import { FUNCTION_POLICIES } from './model.ts';
 
 for (const [path, text] of Object.entries(generatedFiles())) {
-  test(`${path} matches the config model`, async () => {
+  test(`the generated file ${path} is up to date with the config model`, async () => {
     assert.equal(await readFile(join(TERRAFORM_FOLDER, '..', path), 'utf8'), text, 'Run npm run generate.');
   });
 }

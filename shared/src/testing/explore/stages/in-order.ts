@@ -28,7 +28,7 @@ import { BUILT_IN_INVARIANTS, type StepKind } from '../world.ts';
 
 const SWEEP_EVERY_MS = 60_000;
 
-/** Makes in-order delivery over a store that fails. The kit's own tests pass a mutant. */
+/** Creates in-order delivery on a store with injected faults. The kit's own tests pass a mutant. */
 type Ordering = typeof orderedDelivery;
 
 export const inOrderStage = (ordering?: Ordering): Stage<Handler> => ({
@@ -168,7 +168,7 @@ function streamSteps(
         () => store.commit(ref, ...rest),
         (version) => (version === undefined ? 'rejected: the stream has changed' : stateOf(ref)),
       ),
-    // A commit inside goes wrong with the transaction as a whole.
+    // The whole transaction is one step, so a commit inside it has no fault of its own.
     transact: (ref, work) =>
       call(
         'transact',

@@ -72,7 +72,7 @@ export function openInbox(runContext: RunContext, onCommit?: (message: number) =
   const memory = memoryInboxDocuments({ clock: runContext.world.clock, network, table, shards: 1 });
   for (const [id, value] of Object.entries(runContext.documents)) memory.put(id, value);
   const ids = new Set(Object.keys(runContext.documents));
-  /** A read returns a copy, as a database does: a handler that changes it has written nothing yet. */
+  /** A read returns a copy, as a database does. Changing that copy therefore writes nothing. */
   const trackWrites = (transaction: MemoryTransaction): MemoryTransaction => ({
     ...transaction,
     get: async (id) => structuredClone(await transaction.get(id)),

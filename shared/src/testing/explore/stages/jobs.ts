@@ -37,7 +37,7 @@ export type JobService = Readonly<{
 type Queue = Readonly<{
   table: JobTable;
   store: JobStore<MemoryJobTransaction>;
-  /** By job ID: the message that the job, or the first job of its chain, was made of. */
+  /** Maps a job ID to the index of the message that created the job, or the first job of its chain. */
   messageOf: Map<number, number | undefined>;
 }>;
 
@@ -86,7 +86,7 @@ export const jobsStage = (): Stage<JobService> => ({
           stop: () => void jobWorker.stop(),
         };
       },
-      // A job that is enqueued for later than the run lasts has not failed to end.
+      // A job that is scheduled beyond the end of the run does not count as unfinished.
       hasWork: () =>
         hasPendingRows(table.outbox) ||
         [...table.jobs.values()].some(
@@ -119,12 +119,14 @@ function openQueue(runContext: RunContext): Queue {
       return id;
     },
   };
-  // Workers poll: a wake-up would also reach those of dead processes.
+  // Workers poll instead of listening, because a notification would also wake the workers of dead processes.
   const { listen: _listen, ...store } = memoryJobs({ clock: runContext.world.clock, table });
   return { table, store, messageOf };
 }
 
-/** The store as a process sees it. `runs` has the latest run of each job in this process. */
+/**
+ * Wraps the store so that its calls are steps of the process. `runs` holds the latest run of each job in this process.
+ */
 function jobSteps(
   { store, table }: Queue,
   machine: Machine,

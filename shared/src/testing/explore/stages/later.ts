@@ -29,13 +29,13 @@ import {
   observeHandler,
 } from '../stage.ts';
 
-/** The pause of the queue before a task that failed is called again. */
+/** How long the queue waits before it retries a failed task. */
 const TASK_BACKOFF_MS = 10_000;
 const SWEEP_EVERY_MS = 300_000;
 
 type Ports = Readonly<{ queue: TaskQueue; ledger: MemoryLedger }>;
 
-/** Changes the ports of a process. The kit's own tests pass a mutant. */
+/** Replaces a process's queue or ledger. The kit's own tests use it to pass a mutant. */
 type Mutate = (ports: Ports) => Ports;
 
 export const laterStage = (mutate?: Mutate): Stage<Handler> => ({
@@ -84,7 +84,7 @@ export function openDelays(runContext: RunContext, mutate: Mutate = (ports) => p
   const tasks = memoryTasks({ clock: world.clock });
   const ledger = memoryLedger({ clock: world.clock });
   const hasKeys = messages.some(({ attributes }) => attributes[ATTRIBUTE.scheduleKey] !== undefined);
-  /** What a task is about. */
+  /** Maps a task name to the index of the message that created the task. */
   const messageByTask = new Map<string, number | undefined>();
   tasks.dispatchTo(
     (task) =>

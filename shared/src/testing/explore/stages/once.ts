@@ -20,7 +20,10 @@ import { currentMessageName, deliverTo, type RunContext, type Stage, observeHand
 /** The timeout for a store call that hangs. */
 export const STORE_TIMEOUT_MS = 5_000;
 
-/** De-duplication over documents that fail: `dedup`, or what is put in its place on purpose. */
+/**
+ * Creates the deduplication middleware on claim documents with injected faults. It is `dedup`, or a deliberately faulty
+ * replacement.
+ */
 export type DedupFactory = (documents: ClaimDocuments, parts: OnceParts) => Middleware;
 
 type OnceParts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string }>;
@@ -28,7 +31,7 @@ type OnceParts = Readonly<{ clock: Clock; guardClock: Clock; newId: () => string
 export const defaultDedup: DedupFactory = (documents, { clock, guardClock, newId }) =>
   dedup(documentClaims(documents, guardClock, STORE_TIMEOUT_MS), { clock, newId });
 
-/** The kit's own tests pass a mutant. */
+/** The kit's own tests pass a faulty version of the middleware as `once`. */
 export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => ({
   open(runContext) {
     const store = memoryDocuments({ clock: runContext.world.clock });
@@ -49,7 +52,7 @@ export const onceStage = (once: DedupFactory = defaultDedup): Stage<Handler> => 
   },
 });
 
-/** Documents of claims as a process sees them. */
+/** Wraps the claim documents so that each call is a step of the process. */
 export function claimSteps<Documents extends ClaimDocuments>(
   documents: Documents,
   machine: Machine,

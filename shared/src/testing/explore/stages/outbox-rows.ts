@@ -10,7 +10,9 @@ export type SweepingRelay = Readonly<{ sweep(context: Readonly<{ signal: AbortSi
 export const hasPendingRows = (table: Table): boolean =>
   table.rows().some(({ state }) => state === 'pending');
 
-/** Once a minute. A pass without pending rows is left out: its steps would be cases that show nothing. */
+/**
+ * Runs the relay once a minute. It skips a pass if no row is pending, because faults in that pass would test nothing.
+ */
 export const relayPass = (relay: SweepingRelay, table: Table): Pass => ({
   name: 'relay',
   everyMs: 60_000,
@@ -21,7 +23,7 @@ const READ_REQUESTS: ReadonlySet<string> = new Set(
   'get first look behind stream after counter bound pending blocked listFailures'.split(' '),
 );
 
-/** Requests of a store in memory, as steps of the process that makes them. */
+/** Turns each request to an in-memory store into a step of the calling process. */
 export const outboxNetwork =
   (runContext: RunContext, prefix: string): Network =>
   (request, send) => {
@@ -29,7 +31,10 @@ export const outboxNetwork =
     return storeCall(currentMachine(), name, READ_REQUESTS.has(request) ? 'read' : 'write', runContext, send);
   };
 
-/** The rows of a run: each belongs to the message whose delivery has committed it, whichever process publishes it. */
+/**
+ * Creates the outbox table of a run. Each row is attributed to the message whose delivery committed it, regardless of
+ * which process publishes it.
+ */
 export function tableWithRowOwners({ world, observed }: RunContext): Table {
   const table = memoryTable();
   return {

@@ -49,10 +49,12 @@ export const outboxStage = (): Stage<OutboxHandler> =>
 
 type Parts = Readonly<{ store: MemoryOutbox; publisher: Publisher; clock: Clock; newId(): string }>;
 
-/** Where `memoryOutbox` keeps the caller's own values. */
+/** The key prefix under which `memoryOutbox` stores the user's documents. */
 const USER_DOCUMENT_PREFIX = 'own/';
 
-/** `open` makes the relay of a process, and what its handler gets in its context. The kit's own tests pass a mutant. */
+/**
+ * `open` creates a process's relay and the extra fields of its handler's context. The kit's own tests pass a mutant.
+ */
 export const createOutboxStage = <Given extends object>(
   open: (parts: Parts) => SweepingRelay & Readonly<{ given: Given }>,
 ): Stage<(call: PlainMessage, context: Context & Given) => Promise<unknown>> => ({

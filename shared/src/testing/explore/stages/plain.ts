@@ -38,7 +38,7 @@ export const pullStage = (): Stage<PlainHandler> => ({
   }),
 });
 
-/** What delivers to a handler that has nothing around it. */
+/** Creates the service for a handler that has no middleware. */
 export const plainService = (runContext: RunContext, machine: Machine, handler: PlainHandler): Service => ({
   deliver(delivered, settleNow) {
     const index = runContext.indexOf(delivered);

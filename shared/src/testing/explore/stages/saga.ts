@@ -86,7 +86,7 @@ export const sagaStage = (): Stage<SagaService> => ({
   },
 });
 
-/** The documents of `memorySagas` and `memoryStepRecords`. */
+/** Matches the IDs of the documents that `memorySagas` and `memoryStepRecords` write. */
 const SAGA_DOCUMENT_PATTERN = /^saga(?:-step)?\//;
 
 function validateService(service: SagaService): Required<SagaService> {
@@ -107,7 +107,10 @@ function validateService(service: SagaService): Required<SagaService> {
   return { sagas, steps, outside };
 }
 
-/** `order-1: do payment`, `order-1: do payment is done`, `order-1: tick`. */
+/**
+ * Describes a saga message for the trace, such as `order-1: do payment`, `order-1: do payment is done` or `order-1:
+ * tick`.
+ */
 function titleOf({ attributes }: Message): string {
   const {
     [NAME.sagaId]: id,
