@@ -84,7 +84,7 @@ function world(
   return { clock, queue, dead, runs, warnings, nacks: () => nacks, deliver, message };
 }
 
-test('retryLater waits ten minutes before each of three retries and never nacks', async () => {
+test('retryLater reschedules a message through the task queue after each requested delay, without a nack', async () => {
   const w = world([retry(busy, '10m'), retry(busy, '10m'), retry(busy, '10m')]);
   assert.deepEqual(await w.deliver(w.message({ tenant: 'a' })), ack('scheduled'));
   await w.clock.runToIdle();
@@ -194,7 +194,7 @@ test('after maxAttempts failures, the message is dead-lettered as RETRIES_EXHAUS
   );
 });
 
-test('with maxAttempts 1, the first failure dead-letters unless the message is in progress elsewhere', async () => {
+test('with maxAttempts 1, retryLater dead-letters a failed message, but not a copy that is in progress', async () => {
   const w = world([retry(busy, '1s')], { maxAttempts: 1 });
   await w.deliver(w.message());
   assert.equal(

@@ -62,7 +62,7 @@ test('the dead letter page shows a late retry result without waiting for a sweep
   assert.equal((await show(world, id)).lastRetry?.status, 'succeeded');
 });
 
-test('a retry that no store can confirm ends within a second', async () => {
+test('a dead letter retry is reported as sent within a second if its consumer stores no results', async () => {
   const { world, id } = await withDeadLetter('dead', 'a', { deadLetterConsumer: 'plain' });
   const startedAt = world.clock.now();
   assert.partialDeepStrictEqual(await world.ask('dead-letters resolve', { id }), { plan: { state: 'done' } });
@@ -74,7 +74,7 @@ for (const [wait, expected] of [
   [undefined, '11 pending, 1 sent'],
   ['2s', '12 sent (unconfirmed)'],
 ] as const) {
-  test(`a bulk plan that no store can confirm, with wait ${wait}, has "${expected}" after one sweep`, async () => {
+  test(`a bulk retry to a consumer that stores no results shows "${expected}" after one sweep (wait: ${wait})`, async () => {
     const world = deskWorld();
     for (let count = 0; count < 12; count += 1)
       await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
@@ -85,7 +85,7 @@ for (const [wait, expected] of [
   });
 }
 
-test('a plan explains its wait between canary steps, and does not wait after the last step', async () => {
+test('a bulk retry says why it waits between trial batches, and does not wait after the last batch', async () => {
   const world = deskWorld();
   for (let count = 0; count < 3; count += 1)
     await world.publish('dead', 'a', { deadLetterConsumer: 'plain' });
@@ -170,7 +170,7 @@ test('data with CRLF, invalid UTF-8 or more than 64 KiB cannot be edited in the 
   }
 });
 
-test('with newest wins, the dry run selects dead letters by entity key and flags older versions', async () => {
+test("for a consumer with the latest policy, a retry's dry run marks older versions of a key as replaced", async () => {
   const world = deskWorld({}, { LATEST_KEY: 'body:/id', LATEST_VERSION: 'body:/v' });
   const latest = memoryLatest({ clock: world.clock });
   const stores = world.desk.storesOf(world.desk.description.functions[0]!);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deskWorld, EDITOR } from '../../fixtures/desk-world.ts';
 
-test('Look up explains a message to a viewer without showing its content', async () => {
+test('the lookup action tells a viewer why a message has not arrived, without showing its content', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   const cases = [
@@ -18,14 +18,14 @@ test('Look up explains a message to a viewer without showing its content', async
   }
 });
 
-test('without Cloud Tasks access, Look up explains why it finds no record of a delayed message', async () => {
+test('without Cloud Tasks access, the lookup action explains why it finds no record of a delayed message', async () => {
   const world = deskWorld();
   await world.publish('shop', 'later', { dedupId: 'a', delay: '9000' });
   const found = await world.ask('lookup', { q: 'a' });
   assert.match(JSON.stringify(found), /exists only in Cloud Tasks.*Desk found no record/);
 });
 
-test('Look up reports the message that a stream waits for, and the next message after a skip', async () => {
+test("the lookup action reports a stream's missing message, and which message is next after a skip", async () => {
   const world = deskWorld();
   const verdictOf = async (q: string) => (await world.ask<{ verdict: string }>('lookup', { q })).verdict;
   await world.publish('shop', 'b', { sequenceKey: 'k', sequence: '2' });

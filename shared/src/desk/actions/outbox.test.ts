@@ -42,7 +42,7 @@ for (const [name, input, published] of [
   ['resume', {}, ['1', '2']],
   ['skip', { number: 1 }, ['2']],
 ] as const) {
-  test(`after outbox ${name} the relay publishes ${published.join(' and ')} of a blocked stream`, async () => {
+  test(`after "outbox ${name}" on a blocked stream, the relay publishes the rows numbered ${published.join(' and ')}`, async () => {
     const { ask, sweep } = await afterRefusal({ sequenceKey: 'k' });
     const change = () => ask(`outbox ${name}`, { key: 'k', reason: 'mended', ...input });
     assert.deepEqual(await sweep(), []);

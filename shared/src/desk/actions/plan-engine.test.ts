@@ -25,7 +25,7 @@ async function afterIncident(count: number, attributes: Attributes = {}): Promis
 const auditOf = async ({ ask }: DeskWorld, input = {}) =>
   (await ask<{ records: AuditRecord[] }>('audit', input)).records;
 
-test("a plan sends canary steps of 1, 10 and 100, waits for each step's results, and keeps its rate", async () => {
+test("a bulk retry sends trial batches of 1, 10 and 100, waits for each batch's results, and obeys its rate", async () => {
   const world = await afterIncident(200);
   const [consumer, handler] = world.subscribers.get(topicOf('shop-return'))!;
   world.subscribers.set(topicOf('shop-return'), [
@@ -44,7 +44,7 @@ test("a plan sends canary steps of 1, 10 and 100, waits for each step's results,
   assert.deepEqual(await world.list(), []);
 });
 
-test('a canary that fails again stops the plan and reopens its dead letter with one more attempt', async () => {
+test('if the first message of a bulk retry fails again, the plan stops and reopens that dead letter', async () => {
   const world = await afterIncident(3);
   world.state.refuse = () => 'BUG';
   const plan = await world.run('dead-letters relaunch', ALL);
@@ -58,7 +58,7 @@ test('a canary that fails again stops the plan and reopens its dead letter with 
   );
 });
 
-test('a canary without a result stops the plan and reopens its dead letter', async () => {
+test('if the first message of a bulk retry gets no result in time, the plan stops and reopens it', async () => {
   const world = await afterIncident(3);
   world.subscribers.delete(topicOf('shop-return'));
   const plan = await world.run('dead-letters relaunch', ALL);
@@ -71,7 +71,7 @@ for (const [failures, state] of [
   [4, 'done'],
   [5, 'stopped'],
 ] as const) {
-  test(`after the canary, ${failures} failures in 100 items leave the plan ${state}`, async () => {
+  test(`after its trial batches, a bulk retry with ${failures} failures in 100 items ends as ${state}`, async () => {
     const world = await afterIncident(200);
     world.state.refuse = ({ data }) =>
       Number(data) >= 120 && Number(data) < 120 + failures ? 'BUG' : undefined;
@@ -124,7 +124,7 @@ test('a plan sends the messages of one key one at a time, in order of first publ
   assert.ok(times.slice(1).every((atMs, index) => atMs - times[index]! >= 10));
 });
 
-test('a plan sends nothing while it is paused or live messages are late, and then continues', async () => {
+test("a bulk retry sends nothing while it is paused or the consumer's backlog is old, and then continues", async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1 });
   await world.ask('plans apply', { id, reason: 'mended' });
@@ -159,7 +159,7 @@ test('a plan waits while delayed messages exceed maxLateness, and then continues
   assert.equal(progressOf(await world.finish(id)), '100 done');
 });
 
-test('a plan ignores an outdated live traffic sample and notes that it has no recent sample', async () => {
+test('a bulk retry ignores an outdated backlog metric, and notes that it has no recent sample', async () => {
   const world = await afterIncident(30);
   Object.assign(world.desk.cloud, { series: async () => [[world.clock.now() - 6 * 60_000, 61]] });
   const { id } = await world.ask('dead-letters relaunch', { ...ALL, rate: 1 });
@@ -167,7 +167,7 @@ test('a plan ignores an outdated live traffic sample and notes that it has no re
   assert.equal(progressOf(await world.finish(id)), '30 done');
 });
 
-test('a plan waits for a metric over its limit even if another metric cannot be read', async () => {
+test('a bulk retry waits while the lateness metric is over its limit, even if the backlog is unreadable', async () => {
   const world = await afterIncident(30);
   const { id } = await world.ask('dead-letters relaunch', ALL);
   world.state.latenessSeconds = 6;

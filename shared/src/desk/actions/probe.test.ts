@@ -20,7 +20,7 @@ function serveWithoutLedger({ subscribers, desk: { publisher } }: DeskWorld, con
   subscribers.set(topicOf(`${consumer}-return`), [consumer, handler]);
 }
 
-test('a successful probe is not forwarded and leaves no dead letter or schedule', async () => {
+test('"doctor probe" succeeds without forwarding its test message or leaving a dead letter or schedule', async () => {
   const world = deskWorld();
   serveWithoutLedger(world, 'plain');
   assert.match(await probe(world, 'shop'), /^0 ok .*ledger/);

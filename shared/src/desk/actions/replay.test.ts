@@ -76,7 +76,7 @@ for (const [name, batch, end] of [
   ['a replacement', [SCHEDULE, REPLACEMENT], /2030-03-01/],
   ['a schedule after a cancel', [CANCEL, SCHEDULE], /"scheduled"/],
 ] as const) {
-  test(`in a replay, ${name} wins over the earlier message of the same batch`, async () => {
+  test(`a replay applies ${name} last if it has the same publish time as the message before it`, async () => {
     const world = await afterBatch(batch);
     await world.apply(await world.dryRun());
     assert.match(await world.schedule(), end);
@@ -90,7 +90,7 @@ for (const [name, batch, end] of [
   });
 }
 
-test("a replay sends only a scheduleKey's last message in a batch, even if two drafts are applied", async () => {
+test('of messages with one scheduleKey and publish time, a replay sends only the last, even if run twice', async () => {
   const world = await afterBatch([SCHEDULE, REPLACEMENT, CANCEL]);
   for (const draft of [await world.dryRun(), await world.dryRun()]) await world.apply(draft);
   assert.deepEqual(

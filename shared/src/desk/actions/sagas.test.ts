@@ -89,7 +89,7 @@ test('sagas settle excludes instances whose step is not waiting for that outcome
   assert.equal(progressOf(await run('sagas settle', all)), '1 done');
 });
 
-test('sagas settle accepts an open step without a problem only if the instance is named', async () => {
+test('sagas settle changes a pending step that has not failed only if its instance is selected by name', async () => {
   const both = defineSaga('trip', { version: 1 })
     .pivot('flight', { topic: 'flight', do: () => ({}) })
     .retriableGroup({ ticket: { topic: 'ticket', do: () => ({}) }, mail: { topic: 'mail', do: () => ({}) } });
@@ -130,7 +130,7 @@ test("sagas retry reaches every selected instance through the orchestrator's inb
   assert.equal(progressOf(await run('sagas retry', { saga: 'trip' })), '2 done');
 });
 
-test('a plan calls an unresponsive orchestrator once and stops after its wait time', async () => {
+test('a saga retry plan calls an unresponsive orchestrator once, and stops when its wait time ends', async () => {
   const { run, subscribers, published } = await afterRefusals(trip, { a: 'ticket', b: 'ticket' });
   subscribers.delete(topicOf('shop'));
   const plan = await run('sagas retry', { saga: 'trip' });

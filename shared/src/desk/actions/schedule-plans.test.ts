@@ -70,7 +70,7 @@ test('moving 3,000 schedules while 100 become due delivers each once, at the tim
   assert.equal(progressOf(plan), '2900 done, 100 changed');
 });
 
-test('a move of a large message is applied once after a lost response, and extends its payload', async (t) => {
+test('moving a large scheduled message applies once despite a lost reply, and keeps its payload until due', async (t) => {
   const world = scheduling();
   const dueMs = world.clock.now() + DAY_MS;
   const data = 'x'.repeat(200_000);

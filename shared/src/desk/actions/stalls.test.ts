@@ -59,7 +59,7 @@ async function streamWith(handlerOf: (world: ReturnType<typeof setUp>) => Handle
   return { ...world, store, handler, sweepOnce: () => clock.until(streams.sweep(handler)(context())) };
 }
 
-test('a stream whose handler always times out is reported with its last error and uses no attempt', async () => {
+test('a stream whose handler always times out is reported as stalled, with its last error', async () => {
   const world = await streamWith(({ clock }) => async (_message, { signal }) => {
     await sleep(clock, 60 * MINUTE_MS, signal);
     throw new TransientError('SLOW', 'The carrier did not respond.');
@@ -77,7 +77,7 @@ test('a stream whose handler always times out is reported with its last error an
   assert.match(await world.show('streams show', { key: 'order-17' }), lastError);
 });
 
-test('a stream whose handler requests a long retry delay is reported until it continues', async () => {
+test('a stream that waits for a long retry delay is reported as stalled until its message succeeds', async () => {
   let outcome = retry(new Error('The quota is used up.'), '1h');
   const world = await streamWith(() => async () => outcome);
   assert.equal(world.stalls().length, 1);
@@ -160,7 +160,7 @@ test('a saga whose orchestrator receives no timer message is reported as stalled
   assert.match(await overview(parts), /the timer of saga order\/17 is over ten minutes late/);
 });
 
-test('a job whose role has no worker is reported by the worker of another role', async () => {
+test('a job whose queue has no worker is reported as stalled by a worker of another queue', async () => {
   const { clock, log, stalls, overview } = setUp();
   const store = memoryJobs({ clock });
   const queue = jobs(store);
@@ -181,7 +181,7 @@ test('a job whose role has no worker is reported by the worker of another role',
   );
 });
 
-test('a job is reported after five failures that use no attempt, and not after four', async () => {
+test('a job is reported as stalled after five store outages in a row, but not after four', async () => {
   for (const failures of [4, 5]) {
     const { clock, log, stalls, overview } = setUp();
     const store = memoryJobs({ clock });

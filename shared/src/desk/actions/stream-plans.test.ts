@@ -9,7 +9,7 @@ import type { Publisher } from '../../publish/publisher.ts';
 import { deskWorld, topicOf } from '../../fixtures/desk-world.ts';
 import { progressOf } from '../plans/plan.ts';
 
-test('streams resume stops after one failing canary, and resumes all streams once the cause is fixed', async () => {
+test('streams resume stops if its first stream fails again, and resumes all once the cause is fixed', async () => {
   const world = deskWorld();
   world.state.refuse = ({ data }) => (String(data) === '0' ? 'OTHER' : 'BUG');
   for (let key = 0; key <= 250; key += 1)
@@ -35,7 +35,7 @@ test('streams skip skips only the gap that the dry run showed', async () => {
   assert.deepEqual(world.effects, ['b1', 'b2', 'a2']);
 });
 
-test('Look up reports "unknown" for a number between two merged skipped ranges', async () => {
+test('lookup reports "unknown" for a message if the stream has merged the skipped ranges around it', async () => {
   const world = deskWorld();
   for (let number = 2; number <= 202; number += 2) {
     await world.publish('shop', 'a', { sequenceKey: 'k', sequence: `${number}` });
@@ -117,7 +117,7 @@ test('the dry run of streams repair lists an outbox row that an operator has ski
   assert.match(`${item?.class} ${item?.note}`, /^skipped-in-outbox .*skipped: 28$/);
 });
 
-test('streams fill accepts a number that was skipped in the outbox but rejects one the outbox has', async () => {
+test('streams fill accepts a sequence number that the outbox skipped, but not one that it can republish', async () => {
   const { run, effects } = await afterLoss(4, 2);
   const fill = (number: number) => run('streams fill', { key: 'k', number, data: btoa('x') });
   await assert.rejects(fill(1), /the outbox has the original message 1/);

@@ -35,7 +35,7 @@ test('a message that failed for a reason other than expiry does not expire when 
   assert.deepEqual(world.effects, ['mended']);
 });
 
-test('an expired message of a stream is predicted as late, and runs if relaunched unordered', async () => {
+test('an expired ordered message is too late for its stream, but runs if it is retried with "unordered"', async () => {
   const world = deskWorld({ expire: expire({ after: '10m' }) });
   await world.publish('shop', 'first', { ...OLD, sequenceKey: 'k', sequence: '1' });
   assert.equal((await world.ask('dead-letters relaunch', ALL)).items[0]?.class, 'late');
@@ -43,7 +43,7 @@ test('an expired message of a stream is predicted as late, and runs if relaunche
   assert.deepEqual(world.effects, ['first']);
 });
 
-test('a dead letter with a selected composite ID runs once after its relaunch', async () => {
+test('a retried dead letter runs once if its dedupId is selected from several body fields', async () => {
   const selectors = { dedupId: ['body:/shop', 'body:/id'] };
   const world = deskWorld({ select: select(selectors) }, policyVariables({ select: selectors }));
   const body = '{"shop":"a","id":9007199254740993}';
@@ -56,7 +56,7 @@ test('a dead letter with a selected composite ID runs once after its relaunch', 
 });
 
 for (const isDescribed of [true, false]) {
-  test(`a message that failed at its ${isDescribed ? 'described' : 'undescribed'} delay selector keeps its delay when relaunched`, async () => {
+  test(`a message whose delay selector failed keeps its delay on retry (selector ${isDescribed ? 'described' : 'undescribed'} in guarantees.json)`, async () => {
     const selectors = { deliverAt: 'attribute:at' };
     const world = deskWorld(
       { select: select(selectors) },

@@ -108,7 +108,7 @@ for (const [what, expected, fate, ...publishes] of CASES) {
   });
 }
 
-test('without stored records, the dead-letter reason decides the prediction and only "runs" is sent', async () => {
+test('without stored records, a retry sends only the dead letters whose failure reason lets them succeed', async () => {
   const world = deskWorld();
   for (const reason of Object.keys(MESSAGE_CODES))
     await world.publish('dead', reason, { deadLetterReason: reason });
@@ -146,7 +146,7 @@ test('relaunching an old dead letter never replaces a newer schedule, even with 
   );
 });
 
-test('a skipped poison message is predicted as late, and runs if relaunched unordered', async () => {
+test('a skipped poison message is too late for its stream, but runs if it is retried with "unordered"', async () => {
   const world = deskWorld();
   world.state.refuse = () => 'BUG';
   await world.publish('shop', 'poison', numbered(1));
@@ -223,7 +223,7 @@ test('a dead letter whose relaunch is unconfirmed does not expire and can still 
   );
 });
 
-test('a relaunch to a consumer that is not in the description needs an editor and a project topic', async () => {
+test('retrying a dead letter of an unknown consumer requires the editor role and a topic in the project', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { deadLetterConsumer: 'republisher' });
   assert.equal(await classOf(world), 'no-topic');
@@ -273,7 +273,7 @@ test('a cancel from the same millisecond as its schedule is relaunched only with
   assert.partialDeepStrictEqual(await world.ask('schedules show', { key: 'k' }), { state: 'cancelled' });
 });
 
-test('force sends a tied message only if the dry run already showed the tie', async () => {
+test('"force" overrides a schedule from the same millisecond only if the dry run showed that conflict', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', OLD);
   const draft = await world.ask('dead-letters relaunch', { ...ALL, force: true });
@@ -282,7 +282,7 @@ test('force sends a tied message only if the dry run already showed the tie', as
   assert.deepEqual(world.returned(), []);
 });
 
-test('a dry run with force shows a tie regardless of the dead-letter reason', async () => {
+test('a forced dry run reports a schedule conflict within one millisecond, whatever the dead-letter reason', async () => {
   const world = deskWorld();
   await world.publish('dead', 'a', { ...OLD, deadLetterReason: 'TASK_TOO_LARGE' });
   await world.publish('shop', 'b', { ...OLD, ...NEW });
@@ -303,7 +303,7 @@ test('newDedupIds changes only conflicting messages, and gives copies of a messa
   assert.deepEqual(world.effects.toSorted(), ['copy', 'done', 'other']);
 });
 
-test('an empty draft suggests new dedupIds if any of its items has a conflict', async () => {
+test('a retry plan with nothing to send suggests new dedupIds if a dead letter has a dedupId conflict', async () => {
   const world = deskWorld();
   await world.publish('shop', 'first', { delay: 'soon' });
   for (const data of ['a', 'b']) await world.publish('shop', data, { dedupId: 'd' });
