@@ -38,7 +38,7 @@ export function catchMutants<Way, Schedule, Invariant extends string>(
   };
 
   for (const { name, breaks, way } of mutants) {
-    void test(`schedules detect the mutant "${name}", which breaks "${breaks}"`, async (t) => {
+    void test(`random fault schedules show that the mutant "${name}" breaks the invariant "${breaks}"`, async (t) => {
       const { counts, played } = await broken(way, breaks);
       t.diagnostic(
         `${name}: "${breaks}" broken by schedule ${played}; ${JSON.stringify(Object.fromEntries(counts))}`,

@@ -47,7 +47,7 @@ test('randomFrom returns the same sequence for the same seed', () => {
   assert.equal(new Set(Array.from({ length: 30 }, (_, seed) => randomFault(randomFrom(seed)).kind)).size, 6);
 });
 
-test('inTurn cycles through the faults, and atCalls returns a fault at the named call', () => {
+test('cycleFaults returns faults in rotation, and faultsByCall returns a fault only at the named call', () => {
   const next = cycleFaults(['a', 'b', 'c']);
   assert.deepEqual([next(), next(), next(), next()], ['b', 'c', 'a', 'b']);
   const at = faultsByCall({ 'write 2': 'lost' });
@@ -57,7 +57,7 @@ test('inTurn cycles through the faults, and atCalls returns a fault at the named
   );
 });
 
-test('drawnFaults follows the weights and generates the requested kind of late fault', () => {
+test('drawnFaults generates each kind of fault in proportion to its weight', () => {
   const drawn = fc.sample(drawnFaults({ none: 2, lost: 1 }, [{ kind: 'repeated' }], 'late copy'), {
     seed: 1,
     numRuns: 1_000,
@@ -67,7 +67,7 @@ test('drawnFaults follows the weights and generates the requested kind of late f
   assert.ok(Math.abs((kinds['nothing']?.length ?? 0) - 400) < 60);
 });
 
-test('plannedDeaths crashes a process only on the planned pass of a crash point', () => {
+test('plannedDeaths crashes a process only the nth time that it reaches the planned crash point', () => {
   const died: string[] = [];
   const [, after = 'after write'] = placesOf(['write']);
   const deaths = plannedDeaths([{ place: after, hit: 2 }], (place) => void died.push(place));
@@ -86,13 +86,13 @@ test('matchesIn finds a call outside comments, and callerIn reports the same sou
   assert.match(only.above.at(-1) ?? '', /that is none/);
 });
 
-test('a tally counts crashes by crash point', () => {
+test('newTally counts the crashes at each crash point', () => {
   const tally = newTally();
   for (const place of ['a', 'b', 'a']) tally.add(place);
   assert.deepEqual([tally.of('a'), tally.of('b'), tally.of('c'), tally.places()], [2, 1, 0, ['a', 'b']]);
 });
 
-test('diedEverywhere fails on a rarely hit crash point only in a deep search', () => {
+test('diedEverywhere throws for a crash point with fewer than 20 crashes only in a deep search', () => {
   const said: string[] = [];
   const t = { diagnostic: (text: string) => void said.push(text) };
   const counts = [

@@ -18,7 +18,7 @@ Error.stackTraceLimit = 0;
 const runs = { seed: SEED, numRuns: SCHEDULES };
 const { failure, deaths } = await search(schedules, (one, died) => play(asBuilt, one, died), runs);
 
-test(`T35, T36: crashing workers respect the limits and starve no job in ${SCHEDULES} random schedules`, (t) => {
+test(`T35, T36: crashing workers respect job limits and starve no job in ${SCHEDULES} random schedules`, (t) => {
   assert.equal(failure, undefined, failure);
   const counts = sites.map((site) => [site, deaths[site] ?? 0] as const);
   diedEverywhere(t, counts, SCHEDULES >= DEEP);

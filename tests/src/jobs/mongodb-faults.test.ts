@@ -74,7 +74,7 @@ describe('jobs in MongoDB under faults', { skip: !hasMongod() && NO_MONGOD }, ()
     assert.equal(countsAsAttempt(await errorOf(write())), true);
   });
 
-  test('a locked job delays no other rescue, and its release is not counted as a crash', async (t) => {
+  test('a job locked by an open transaction does not delay the rescue of other expired jobs', async (t) => {
     const [locked, crashed] = [await running(), await running()];
     const session = await lock(t, locked);
     assert.equal((await settle(locked, { kind: 'released' }))?.kind, 'refused');
@@ -89,7 +89,7 @@ describe('jobs in MongoDB under faults', { skip: !hasMongod() && NO_MONGOD }, ()
     assert.deepEqual([next?.crashes, next?.attempt], [0, 1]);
   });
 
-  test('silent connections are closed after reads, writes and the change stream, and wake-ups resume', async (t) => {
+  test('the store closes connections that stop responding, and wake-up notifications resume', async (t) => {
     const { proxy, open, store } = await connectThroughProxy(t);
     const [stop, heard] = [new AbortController(), [] as (string | undefined)[]];
     const listening = store.listen?.((role) => heard.push(role), stop.signal);
@@ -145,7 +145,7 @@ describe('jobs in MongoDB under faults', { skip: !hasMongod() && NO_MONGOD }, ()
     assert.deepEqual([...unlimited], ['hello']);
   });
 
-  test('IDs above 32 bits and error text are stored exactly with any client setting for 64-bit integers', async (t) => {
+  test('job IDs above 32 bits stay exact with the driver options useBigInt64 and promoteLongs', async (t) => {
     for (const [n, options] of [{ useBigInt64: true }, { promoteLongs: false }].entries()) {
       const lastId = 2 ** (40 + n);
       await subject.db

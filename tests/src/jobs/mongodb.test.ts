@@ -104,7 +104,7 @@ function suites(): void {
     );
   });
 
-  test('T7: if a rescue crashes between its two writes, the lease is lost and the next rescue completes it', async () => {
+  test('T7: if the rescue of an expired job crashes halfway, the next rescue completes it', async () => {
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
     const dying = createLeaseOperations(
@@ -117,7 +117,7 @@ function suites(): void {
     assert.equal((await claim(run.role))[0]?.crashes, 1);
   });
 
-  test("T7: a worker keeps its job if it renews the lease between a rescue's read and write", async (t) => {
+  test('T7: a worker keeps its job if it renews the expired lease while a rescue is in progress', async (t) => {
     const run = await running();
     await subject.age(LEASE_MS + 1_000);
     const db = database();
@@ -138,7 +138,7 @@ function suites(): void {
     assert.ok(answer.kind === 'refused' && countsAsAttempt(answer.error));
   });
 
-  test('T12: a key committed during the caller\'s transaction causes a retry, which returns "repeated"', async () => {
+  test('T12: an enqueue returns "repeated" if its job key is committed elsewhere during its transaction', async () => {
     const job = jobOf(roleOf(), { key: 'committed meanwhile' });
     let runs = 0;
     const answers = await subject.db.client.withSession((session) =>
@@ -151,7 +151,7 @@ function suites(): void {
     assert.deepEqual([answers[0]?.kind, runs > 1], ['repeated', true]);
   });
 
-  test("a job that is locked by a lost commit does not block the worker's other renewals", async (t) => {
+  test('a job that an unfinished transaction has locked does not block lease renewals of other jobs', async (t) => {
     const [locked, other] = [await running(), await running()];
     const session = database().begin();
     t.after(() => session.endSession());
@@ -163,7 +163,7 @@ function suites(): void {
     assert.deepEqual([renewed[0]?.kind, settled[0]?.kind], ['renewed', 'refused']);
   });
 
-  test('T2: adopt fails instead of returning no jobs while a claim lacks majority confirmation', async () => {
+  test("T2: looking up a worker's claimed jobs fails while a majority has not confirmed the claim", async () => {
     const role = roleOf();
     await enqueue(jobOf(role));
     const lag = (mode: 'alwaysOn' | 'off') =>
@@ -201,7 +201,7 @@ function suites(): void {
     assert.equal((await claim(role))[0]?.payload, 'early');
   });
 
-  test('T35: an uncommitted claim of a limited role does not block other roles', async (t) => {
+  test('T35: an uncommitted claim for a role with a concurrency limit does not block other roles', async (t) => {
     const [limited, free] = [roleOf(), roleOf()];
     await enqueue(jobOf(limited), jobOf(free));
     const session = database().begin();
@@ -302,7 +302,7 @@ function suites(): void {
     await assert.rejects(mongodbJobs(db, subject.options).look(), refusal);
   });
 
-  test('T19, T28: after a server kill, a claim keeps its lease for a grace period and listeners reconnect', async (t) => {
+  test('T19, T28: after MongoDB restarts, expired leases get a grace period and listeners reconnect', async (t) => {
     const store = mongodbJobs(subject.db, { ...subject.options, rescueAfterStart: '1h' });
     const [end, heard] = [new AbortController(), new Set<string | undefined>()];
     const listening = store.listen?.((role) => heard.add(role), end.signal);
@@ -355,7 +355,7 @@ function suites(): void {
     assert.ok(read <= 500, `${read} index entries and documents`);
   });
 
-  test('T35: a claim fetches no more jobs of a key than the key and role limits allow', async (t) => {
+  test('T35: a claim fetches few more job documents than its concurrency limits let it run', async (t) => {
     const db = connect(t, server.port, { monitorCommands: true });
     let fetched = 0;
     db.client.on('commandSucceeded', ({ reply }) => {

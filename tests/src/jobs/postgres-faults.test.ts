@@ -23,7 +23,9 @@ import { poolOf } from './postgres-jobs.ts';
 const RECOVERY = { timeout: 90_000 };
 const EFFECT_TABLE = 'create table public.effect (id text primary key)';
 
-/** A part of each statement that a worker sends for a job with a transaction and a next job. */
+/**
+ * Substrings that identify each SQL statement that a worker sends for a transactional job that enqueues another job.
+ */
 const STATEMENTS = [
   'job_version',
   'exchange_jobs',
@@ -95,67 +97,75 @@ describe('jobs in Postgres under faults', {
   describe('jobs complete exactly once if a connection goes silent', { concurrency: true }, () => {
     for (const [index, statement] of STATEMENTS.entries()) {
       for (const lost of ['request', 'reply'] as const) {
-        test(`at the ${lost} of ${statement.replace('\0', '')}`, RECOVERY, async (t) => {
-          const role = `${lost}${index}`;
-          let hasStruck = false;
-          const proxy = await startSilentProxy(server.port, (chunk) => {
-            if (hasStruck || !chunk.includes(statement)) return undefined;
-            hasStruck = true;
-            return lost;
-          });
-          const through = poolOf({ ...server.config, port: proxy.port, application_name: role });
-          await submit(role, 2);
-          const running = startWorker(through, role, async (job, context) => {
-            await writeEffect(job, context);
-            if (statement.includes('heartbeat')) await until(() => hasStruck, 'a heartbeat', 50);
-            return complete({ enqueue: [{ role, kind: 'next', payload: 0 }] });
-          });
-          t.after(() => Promise.all([running.stop(), proxy.close()]));
+        test(
+          `jobs complete once if the connection hangs at the ${lost} of ${statement.replace('\0', '')}`,
+          RECOVERY,
+          async (t) => {
+            const role = `${lost}${index}`;
+            let hasStruck = false;
+            const proxy = await startSilentProxy(server.port, (chunk) => {
+              if (hasStruck || !chunk.includes(statement)) return undefined;
+              hasStruck = true;
+              return lost;
+            });
+            const through = poolOf({ ...server.config, port: proxy.port, application_name: role });
+            await submit(role, 2);
+            const running = startWorker(through, role, async (job, context) => {
+              await writeEffect(job, context);
+              if (statement.includes('heartbeat')) await until(() => hasStruck, 'a heartbeat', 50);
+              return complete({ enqueue: [{ role, kind: 'next', payload: 0 }] });
+            });
+            t.after(() => Promise.all([running.stop(), proxy.close()]));
 
-          await until(() => hasStruck, 'the statement is sent', 50);
-          await assertCompletesOnce(role, 2);
-          assert.equal(await countRows(pool, `jobs.job_log where role = $1 and kind = 'next'`, role), 2);
-          await running.stop();
-          await through.end();
-          await untilNone(pool, 'pg_stat_activity where application_name = $1', role);
-        });
+            await until(() => hasStruck, 'the statement is sent', 50);
+            await assertCompletesOnce(role, 2);
+            assert.equal(await countRows(pool, `jobs.job_log where role = $1 and kind = 'next'`, role), 2);
+            await running.stop();
+            await through.end();
+            await untilNone(pool, 'pg_stat_activity where application_name = $1', role);
+          },
+        );
       }
     }
   });
 
   describe('jobs with locks and long transactions', { concurrency: true }, () => {
-    test('a stopped worker loses its locks, and another worker completes its job', RECOVERY, async (t) => {
-      await pool.query('create database stopped');
-      const config = { ...server.config, database: 'stopped' };
-      const own = poolOf(config);
-      await migrate(own);
-      await own.query(EFFECT_TABLE);
-      await postgresJobs(own).submit([{ role: 'r', kind: 'effect', payload: 0 }]);
-      // The table lock holds the worker inside its transaction until it has been stopped.
-      const gate = await own.connect();
-      await gate.query('begin; lock public.effect');
-      const task = JSON.stringify({ postgres: { ...config, application_name: 'stopped' } });
-      const child = fork(new URL('killed-worker.ts', import.meta.url), [task]);
-      t.after(() => end(child));
-      await heard(child);
-      const ofChild = `pg_stat_activity where application_name = 'stopped'`;
-      await until(() => countRows(own, `${ofChild} and wait_event_type = 'Lock'`), 'the insert waits', 50);
-      child.kill('SIGSTOP');
-      await gate.query('commit');
-      gate.release();
+    test(
+      'a worker paused by SIGSTOP loses its locks, and another worker completes its job',
+      RECOVERY,
+      async (t) => {
+        await pool.query('create database stopped');
+        const config = { ...server.config, database: 'stopped' };
+        const own = poolOf(config);
+        await migrate(own);
+        await own.query(EFFECT_TABLE);
+        await postgresJobs(own).submit([{ role: 'r', kind: 'effect', payload: 0 }]);
+        // The table lock holds the worker inside its transaction until it has been stopped.
+        const gate = await own.connect();
+        await gate.query('begin; lock public.effect');
+        const task = JSON.stringify({ postgres: { ...config, application_name: 'stopped' } });
+        const child = fork(new URL('killed-worker.ts', import.meta.url), [task]);
+        t.after(() => end(child));
+        await heard(child);
+        const ofChild = `pg_stat_activity where application_name = 'stopped'`;
+        await until(() => countRows(own, `${ofChild} and wait_event_type = 'Lock'`), 'the insert waits', 50);
+        child.kill('SIGSTOP');
+        await gate.query('commit');
+        gate.release();
 
-      const running = startWorker(own, 'r', writeEffect);
-      t.after(() => running.stop().then(() => own.end()));
-      await untilNone(own, 'jobs.job');
-      assert.deepEqual(
-        [await countRows(own, 'public.effect'), await countRows(own, 'jobs.job_dead')],
-        [1, 0],
-      );
-      assert.equal(await countRows(own, `${ofChild} and xact_start is not null`), 0);
-    });
+        const running = startWorker(own, 'r', writeEffect);
+        t.after(() => running.stop().then(() => own.end()));
+        await untilNone(own, 'jobs.job');
+        assert.deepEqual(
+          [await countRows(own, 'public.effect'), await countRows(own, 'jobs.job_dead')],
+          [1, 0],
+        );
+        assert.equal(await countRows(own, `${ofChild} and xact_start is not null`), 0);
+      },
+    );
 
     test(
-      'a live transaction outlasts its lease, whether it is idle or in a slow statement',
+      "a live worker's transaction can commit after the lease length, whether idle or in a slow query",
       RECOVERY,
       async () => {
         await submit('slow', 2);

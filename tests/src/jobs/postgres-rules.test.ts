@@ -63,7 +63,7 @@ if (binaries === undefined) {
     const count = async (text: string, values: unknown[] = []): Promise<number> =>
       Number((await pool.query<{ count: string }>(text, values)).rows[0]?.count);
 
-    test('T11: a new claim has a higher token than a claim that the database lost', async () => {
+    test("T11: a job's new claim gets a higher fencing token than a claim that was lost in a failover", async () => {
       await enqueue(job('failover'));
       await pool.query(`create table before_claim as select * from jobs.job where role = 'failover'`);
       const [lost] = await claim(open(), 'failover');
@@ -74,7 +74,7 @@ if (binaries === undefined) {
       assert.ok(lost && again && again.id === lost.id && BigInt(again.token) > BigInt(lost.token));
     });
 
-    test("T18: the next full scan finds a job that committed behind the claim's lower bound", async () => {
+    test('T18: a periodic full scan claims a job that committed late with an earlier run time', async () => {
       // This clock makes every claim appear slow.
       let nowMs = 0;
       const clock = { ...systemClock(), monotonic: () => (nowMs += 30) };
@@ -97,7 +97,7 @@ if (binaries === undefined) {
       );
     });
 
-    test('T18: a claim resumes after the last full batch, and rescans all jobs if it cannot fill its limit', async () => {
+    test('T18: a claim scans from where the previous claim ended, and rescans if it finds too few jobs', async () => {
       const store = open({ clock: { ...systemClock(), monotonic: () => 0 } });
       const payloads = async (limit: number) =>
         (await claim(store, 'resumed', limit)).map(({ payload }) => payload);
@@ -230,7 +230,7 @@ if (binaries === undefined) {
       await all.end();
     });
 
-    test('T31: a hung exchange times out and destroys its connection, and its claim can be adopted', async () => {
+    test('T31: a hung claim request times out, and the worker can still recover the jobs that it claimed', async () => {
       const proxy = await startHangingProxy(server.port);
       const through = poolOf({ ...server.config, port: proxy.port });
       const clock = virtualClock();
@@ -322,11 +322,11 @@ if (binaries === undefined) {
       return { hasWaited, second: (await second).length, free: free.length };
     };
 
-    test('T35: only a claim with limits waits for an uncommitted claim of its role and counts it', async () => {
+    test('T35: a claim with a concurrency limit waits for another uncommitted claim of the same role', async () => {
       assert.deepEqual(await besideOpenClaim('limited', 'jobs'), { hasWaited: true, second: 0, free: 1 });
     });
 
-    test('T35: a claim exceeds its limit if room_of_roles has no lock or is declared STABLE', async () => {
+    test('T35: a claim exceeds its limit if the SQL function room_of_roles loses its lock or is STABLE', async () => {
       const mutants = [
         [
           'unlocked',
@@ -348,7 +348,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('T35: a claim does not read the jobs of a key that is at its limit', async (t) => {
+    test('T35: a claim does not read the jobs of a limitKey that has reached its concurrency limit', async (t) => {
       await pool.query(
         `insert into jobs.job (role, kind, payload, state, priority, run_at, limit_key)
           select 'tenants', 'k', '1', 0, 5, clock_timestamp(), case when n < 40000 then 'crowd' else 'key ' || n % 7 end
@@ -392,7 +392,7 @@ if (binaries === undefined) {
       await pool.query(`delete from jobs.job where role in ('rare', 'crowd')`);
     });
 
-    test('an exchange uses indexes on large tables, even if its plans were cached for empty tables', async (t) => {
+    test('exchange_jobs uses indexes on large tables, even if its plans were cached for empty tables', async (t) => {
       await migrate(pool, { schema: 'grown' });
       const client = await pool.connect();
       const text = `select renewed, settled, claimed
@@ -430,7 +430,7 @@ if (binaries === undefined) {
       assert.equal(Number(left.rows[0]?.count), 20_000, 'ten have ended, and ten were claimed');
     });
 
-    test('T32: with an old snapshot open, a bounded claim stays cheap and health reports the holder', async (t) => {
+    test('T32: an old open transaction does not slow incremental claims, and health reports OLD_SNAPSHOT', async (t) => {
       const holder = new Client(server.config);
       t.after(() => holder.end());
       await holder.connect();
@@ -479,7 +479,7 @@ if (binaries === undefined) {
       assert.equal(await count(`select count(*) from pg_class where relname = 'late'`), 0);
     });
 
-    test('a settlement that the database rejects does not fail the others in its exchange', async () => {
+    test("if the database rejects one job's result, the other results in the same request are stored", async () => {
       await pool.query(`alter table jobs.job_dead add check (code <> 'REJECTED')`);
       await enqueue(job('mixed'), job('mixed'), job('mixed'));
       const store = open();

@@ -37,7 +37,7 @@ function suite(): void {
     return other;
   };
 
-  test('T35: above READ COMMITTED, a claim is rejected only if it has limits', async (t) => {
+  test('T35: under REPEATABLE READ, a claim is rejected only if it has concurrency limits', async (t) => {
     const other = connect(t, {});
     await other.query(`set default_transaction_isolation = 'repeatable read'`);
     const store = postgresJobs(other);
@@ -71,7 +71,7 @@ function suite(): void {
     assert.deepEqual(settled, [{ kind: 'settled', state: 'done' }]);
   });
 
-  test('T2: an exchange that fails after its commit does not claim a second job', async (t) => {
+  test('T2: a claim request that fails after its commit does not claim a second job', async (t) => {
     const other = connect(t, {});
     const client = await other.connect();
     const send = client.query.bind(client);
@@ -127,7 +127,7 @@ function suite(): void {
     assert.deepEqual((await pool.query(enqueue)).rows, [{ answer: 'repeated' }]);
   });
 
-  test('T30: a recurrence with an ungranted role does not block other recurrences', async (t) => {
+  test('T30: a recurring job whose role is not granted does not block other recurring jobs', async (t) => {
     await pool.query('create role app login');
     await migrate(pool, { grants: { app: ['granted'] } });
     const store = postgresJobs(connect(t, { user: 'app' }));

@@ -171,7 +171,7 @@ describe('job values in Postgres', {
     }
   });
 
-  test('version 4 tables work, and migrating them keeps jobs and adds replica identities', async (t) => {
+  test('the store works on version 4 tables, and their migration keeps jobs and adds replica identities', async (t) => {
     await pool.query('create database published');
     await connect(t, { database: 'published' }).query(
       readRecording({ commit: 'ac5f078a', format: 2 }, 'postgres/schema.sql'),

@@ -5,7 +5,8 @@ import { prove } from './proof.ts';
 import { sites } from './schedule.ts';
 
 /**
- * From this many schedules on, every request must have crashes. `npm test -- --lane deep` runs 10,000, or `TEST_PROGRAMS`.
+ * With at least this many schedules, the test requires crashes at every store request. `npm test -- --lane deep` runs
+ * 10,000 schedules, or `TEST_PROGRAMS` if it is set.
  */
 const DEEP = 3_000;
 const ASKED = Number(process.env['TEST_SCHEDULES'] ?? 300);

@@ -52,7 +52,7 @@ function world() {
   return { clock, table, events, start, enqueue, ends };
 }
 
-test('T3: a job whose claim reply arrives too late for its lease is released without using an attempt', async () => {
+test('T3: a job is released without using an attempt if its lease is nearly over when the claim returns', async () => {
   const { clock, table, start, enqueue } = world();
   const starts: number[] = [];
   const handle: Handle = async (job) => {
@@ -192,7 +192,7 @@ test('a worker with free slots runs chained jobs without waiting for the next po
   assert.equal(ends().length, 5);
 });
 
-test('a worker with free slots runs suspect jobs in sequence without waiting for the next poll', async () => {
+test('a worker runs jobs that were interrupted by a crash one after another, without waiting for a poll', async () => {
   const { clock, table, start, enqueue, ends } = world();
   for (let count = 0; count < 5; count += 1) await enqueue('suspect');
   for (const [id, record] of table.jobs) table.jobs.set(id, { ...record, crashes: 1 });
@@ -215,7 +215,7 @@ test('T21: a worker that holds no job stops within two seconds while the store i
   assert.ok(clock.monotonic() <= 14_000, `${clock.monotonic()} ms`);
 });
 
-test('T21: a worker that stops during a short outage releases the job from its unconfirmed claim', async () => {
+test('T21: a worker that stops during a short outage releases a job whose claim reply was lost', async () => {
   const { clock, table, start, enqueue } = world();
   await enqueue('x');
   const { running } = start({ handle: async () => ack(), faults: outage(2) });

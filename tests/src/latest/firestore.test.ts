@@ -72,7 +72,7 @@ after(async () => {
 
 latestStoreContract('Firestore', store, setTimeout);
 
-test('latest uses the number of Firestore operations that docs/costs.md lists', async (t) => {
+test('the latest middleware uses the number of Firestore operations that docs/costs.md lists', async (t) => {
   type Send = (method: string, ...rest: unknown[]) => unknown;
   const client = firestore as unknown as Record<'request' | 'requestStream', Send>;
   const [writes, reads] = [
@@ -91,7 +91,7 @@ test('latest uses the number of Firestore operations that docs/costs.md lists', 
   assert.deepEqual([await measure(2), await measure(1)], [dropped, dropped]);
 });
 
-test('a record has a TTL beyond its retention, and an unknown record format causes a retry', async () => {
+test('a latest-version record gets a TTL, and a record in an unknown format causes a retry', async () => {
   await send('format', 1);
   const document = firestore.doc(`pubsub-guarantees-claims/${latestRecordId('consumer', 'format')}`);
   assert.ok((await document.get()).get('expiresAt').toMillis() > clock.now() + 8 * 86_400_000);
@@ -100,7 +100,7 @@ test('a record has a TTL beyond its retention, and an unknown record format caus
   assert.match(outcome.kind === 'retry' ? String(outcome.error) : '', /not a newest-wins record of format 1/);
 });
 
-test('Desk shows the newest version for a function and a subscriber', async () => {
+test("Desk's lookup shows the newest handled version of a key for each consumer", async () => {
   await send('doc', 7, 'dedup');
   const { answers } = await lookUp(desk, { latestKey: 'doc' });
   assert.deepEqual(
@@ -123,13 +123,13 @@ test('Desk shows the newest version for a function and a subscriber', async () =
   }
 });
 
-test('the doctor checks the collections that latest and debounce use', () => {
+test('the doctor command checks the Firestore collections that the latest and debounce middleware use', () => {
   const [, copy = [], index = []] = description.functions.map(collectionsOf);
   assert.deepEqual(copy, ['claims']);
   assert.ok(index.includes('schedules'));
 });
 
-test('Desk shows the due time and the deadline of a debounced burst', async () => {
+test('Desk shows when a debounced message is due and its maxWait deadline', async () => {
   const stage = debounce(memoryTasks({ clock }), {
     key: 'attribute:id',
     wait: '30s',

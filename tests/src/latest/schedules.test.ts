@@ -8,7 +8,7 @@ const DEEP = 3_000;
 const SCHEDULES = Number(process.env['TEST_SCHEDULES'] ?? 300);
 const SEED = Number(process.env['TEST_SEED'] ?? 20_260_101);
 
-test(`latest keeps its invariants in ${SCHEDULES} random schedules with crashes and reordering`, async (t) => {
+test(`the latest middleware keeps its invariants in ${SCHEDULES} random schedules with crashes`, async (t) => {
   const { failure, deaths } = await prove({ seed: SEED, numRuns: SCHEDULES });
   assert.equal(failure, undefined, failure);
   const counts = PLACES.map((place) => [place, deaths[place] ?? 0] as const);

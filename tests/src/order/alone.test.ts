@@ -1,6 +1,6 @@
 /**
- * P16: a suspect's last attempt runs exclusively in its process. Tests the effect on other streams and how the
- * exclusion ends.
+ * P16: a message that is suspected of crashing its process runs its last attempt with no other handler running. Tests
+ * how this affects other streams, and how they resume.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -63,7 +63,7 @@ function watched(outcome: Promise<Outcome>): () => string {
   return () => kind;
 }
 
-test("P16: a delivery during a suspect's last attempt is held after one second and runs afterwards", async () => {
+test('P16: a new message is held for later while a message suspected of a crash runs exclusively', async () => {
   const { made, deliver, sweep, seen, commits } = await processWith(['a'], () => 3_000);
   const { clock, state } = made;
   const swept = sweep();
@@ -83,7 +83,7 @@ test("P16: a delivery during a suspect's last attempt is held after one second a
   assert.deepEqual([state('x').last, state('x').attempts, commits.get('x')], [1, 0, 3]);
 });
 
-test("P16: a delivery runs without extra commits if the suspect's last attempt ends within a second", async () => {
+test("P16: a new message waits without being held if another message's exclusive run ends within 1 s", async () => {
   const { made, deliver, sweep, seen, commits } = await processWith(['a'], (key) => (key === 'a' ? 700 : 0));
   const { clock } = made;
   const swept = sweep();
@@ -98,7 +98,7 @@ test("P16: a delivery runs without extra commits if the suspect's last attempt e
   await clock.until(swept);
 });
 
-test("P16: a suspect's last attempt waits for running handlers, and no new handler starts meanwhile", async () => {
+test('P16: the last attempt of a message suspected of a crash waits until no other handler is running', async () => {
   const { made, deliver, sweep, seen } = await processWith(['a'], (key) => (key === 'x' ? 4_000 : 500));
   const { clock, state } = made;
   const runs = [1, 2].map((number) => deliver(number, { key: 'x' }));
@@ -115,7 +115,7 @@ test("P16: a suspect's last attempt waits for running handlers, and no new handl
   assert.deepEqual([state('x').last, state('y').last], [2, 1]);
 });
 
-test('P16: waiting deliveries run between the last attempts of two suspects', async () => {
+test('P16: waiting messages run between the exclusive runs of two messages suspected of a crash', async () => {
   const { made, deliver, sweep, seen } = await processWith(['a', 'b'], (key) => (key === 'x' ? 100 : 900));
   const { clock, state } = made;
   const swept = sweep();
@@ -135,7 +135,7 @@ test('P16: waiting deliveries run between the last attempts of two suspects', as
   assert.deepEqual([state('a').last, state('b').last], [1, 1]);
 });
 
-test('P16: other streams resume if a sweep runs out of time while waiting to start a last attempt', async () => {
+test('P16: other streams resume if a sweep times out while waiting to run a message exclusively', async () => {
   const { made, deliver, streams, seen } = await processWith(['a'], (key) => (key === 'x' ? 8_000 : 0));
   const { clock, state } = made;
   const runs = deliver(1, { key: 'x' });
@@ -156,7 +156,7 @@ test('P16: other streams resume if a sweep runs out of time while waiting to sta
   assert.ok(readyAt !== null && readyAt <= clock.now(), 'it is still due');
 });
 
-test('P16, P18: stop() settles all work that waits for a last attempt within eight seconds', async () => {
+test("P16, P18: stop() ends deliveries that wait for another message's exclusive run within 8 s", async () => {
   const { made, deliver, sweep, streams, seen } = await processWith(['a', 'b'], () => 10_000);
   const { clock, state } = made;
   const swept = sweep();
@@ -175,7 +175,7 @@ test('P16, P18: stop() settles all work that waits for a last attempt within eig
   );
 });
 
-test('P16: a last attempt starts immediately if no other stream is running', async () => {
+test('P16: the last attempt of a message suspected of a crash starts at once if nothing else is running', async () => {
   const { made, sweep, seen, commits } = await processWith(['a'], () => 0);
   assert.equal((await made.clock.until(sweep())).done, 1);
   assert.deepEqual(seen, ['0 begins a', '0 ends a']);
@@ -183,7 +183,7 @@ test('P16: a last attempt starts immediately if no other stream is running', asy
   assert.equal(commits.get('a'), 3, 'the hold, the lease and the settlement');
 });
 
-test('P16: suspects of two crashes run one at a time, while healthy streams run concurrently', async () => {
+test('P16: messages involved in two crashes run one at a time, while healthy streams run concurrently', async () => {
   const built = bench();
   const { clock } = built;
   const dying = () => built.worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } });
@@ -220,11 +220,11 @@ test('P16: suspects of two crashes run one at a time, while healthy streams run 
   assert.deepEqual([built.state('a').last, built.state('b').last], [2, 2]);
 });
 
-test('P16: without crashes, streams never wait for a permit and use the expected store operations', async () => {
+test('P16: without crashes, streams never wait for each other and make no extra store calls', async () => {
   const [streams, numbers] = [2, 100];
   const costs = {
-    // Each key is "shuffle distance of outstanding deliveries". The values are store calls, documents written and
-    // elapsed time.
+    // Each key is "S of N": messages are shuffled by up to S positions, and N deliveries are in flight. The values are
+    // store calls, documents written and elapsed time.
     '1 of 1': { commits: 400, others: streams, documents: 400, milliseconds: 3_515 },
     '1 of 20': { commits: 20, others: streams, documents: 20, milliseconds: 665 },
     '50 of 1': { commits: 241, others: streams, documents: 559, milliseconds: 2_345 },
@@ -290,7 +290,7 @@ test('P16: without crashes, streams never wait for a permit and use the expected
   }
 });
 
-test('P16b: a sweep does not start a last attempt if too little time is left for a healthy handler', async () => {
+test("P16b: a sweep does not start a message's last attempt if too little time is left to finish it", async () => {
   const world = bench({ lease: '60s', retry: { maxAttempts: 2 } });
   // More streams than a sweep visits concurrently, so that some visits start late.
   const keys = Array.from({ length: 12 }, (_, index) => `key-${index}`);

@@ -48,7 +48,7 @@ test('a delivery with an already aborted signal returns retry even if the store 
   assert.equal(first && kindOf(first), 'retry LEASE_LOST');
 });
 
-test('a collision with an unlisted held message returns UNREADABLE_STATE instead of looping', async () => {
+test('a delivery fails with UNREADABLE_STATE if its number is taken by a held message that reads omit', async () => {
   const { clock, worker, state } = bench();
   let commits = 0;
   // Simulates a held message whose sequence number was changed by another program.

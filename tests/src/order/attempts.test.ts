@@ -99,7 +99,7 @@ test('an aborted run causes no dead letter, even after the attempts are used up'
   assert.deepEqual([deadLettered, state().last, state().skipped], [[], 1, []]);
 });
 
-test('a handler failure is written again if its commit did not reach the store', async () => {
+test('a failed attempt is still recorded if the first commit of the failure does not reach the store', async () => {
   const { worker, runs, state } = bench();
   await worker().deliver(2);
   const { deliver } = worker({

@@ -16,7 +16,7 @@ const together = async ({ deliver }: Worker, numbers: readonly number[]): Promis
   (await Promise.all(numbers.map((number) => deliver(number)))).map(kindOf);
 const ranAs = (...numbers: readonly number[]): readonly string[] => numbers.map((number) => `${number}:a`);
 
-test('W3: after a crash, different content for any message of the batch is a SEQUENCE_CONFLICT', async () => {
+test('W3: after a batch crashes, a redelivery with different content is a SEQUENCE_CONFLICT', async () => {
   const { clock, worker, runs, state } = bench();
   void together(worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } }), [1, 2, 3]);
   await clock.advance(1_000);
@@ -47,7 +47,7 @@ test('W8: a batch that lost its lease is not acknowledged, and its messages run 
   assert.deepEqual([runs, state().last], [ranAs(1, 2, 3, 1, 2, 3), 3]);
 });
 
-test('W2: copies held by another process are removed when the batch completes their messages', async () => {
+test('W2: duplicates that another process stored as held are removed once their messages complete', async () => {
   for (const fails of [false, true]) {
     const { clock, worker, runs, state, heldNumbers } = bench();
     let failures = fails ? 1 : 0;

@@ -344,7 +344,7 @@ test('a stream restarts at 1 if its document is deleted, and cached state is not
   assert.deepEqual(runs, ['1:a', '2:a', '3:a', '4:a', '5:a']);
 });
 
-test('after a suspension as long as the lease, the next message starts under a new lease', async () => {
+test('if a process is suspended for a whole lease period, its next message starts under a new lease', async () => {
   for (const [suspendedMs, leases] of [
     [LEASE_MS - 1, 1],
     [LEASE_MS, 2],

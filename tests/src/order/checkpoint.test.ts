@@ -35,7 +35,7 @@ test('messages that arrive during a slow handler are held with about one commit 
   for (const one of others) assert.equal(kindOf(await clock.until(one)), 'ack held');
 });
 
-test('a handler is aborted as soon as a checkpoint detects that the lease is lost', async () => {
+test('a handler is aborted as soon as a commit during its run shows that the lease is lost', async () => {
   const { clock, worker, store, state } = bench();
   let abortedAt = Infinity;
   const { deliver } = worker({
@@ -56,7 +56,7 @@ test('a handler is aborted as soon as a checkpoint detects that the lease is los
   assert.ok(abortedAt <= 2_000, `${abortedAt} ms`);
 });
 
-test('the last delivery returns only after the lease is released, even if a checkpoint is retried late', async () => {
+test("a stream's last delivery returns only after the lease is released, even after a commit conflict", async () => {
   const { clock, worker, state } = bench();
   const { deliver } = worker({ callMs: 100, handler: () => sleep(clock, 1_100).then(() => ack()) });
   const answers = [deliver(1)];

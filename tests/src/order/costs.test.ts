@@ -64,7 +64,7 @@ const arrivals: Readonly<Record<string, readonly [most: number, lateBy: Lateness
 };
 
 for (const [name, [most, lateBy]] of Object.entries(arrivals)) {
-  test(`twenty deliveries that arrive ${name} cost at most ${most} operations per message`, async () => {
+  test(`messages that arrive ${name} cost at most ${most} store operations each`, async () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const { each, perSecond } = await streamed(seed, lateBy);
       assert.ok(each <= most, `${each} operations a message with seed ${seed}`);

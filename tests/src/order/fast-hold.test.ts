@@ -57,7 +57,7 @@ test("orderedDelivery requires the store's hold method only if fastHold is set",
   assert.throws(() => orderedDelivery(own, { fastHold: true }), /fastHold.*hold method/);
 });
 
-test('a process never uses the fast hold on a stream without contention', async () => {
+test('with fastHold on, a stream without contention still holds messages with ordinary commits', async () => {
   const { worker, runs } = bench({ fastHold: true });
   const { deliver } = worker({ wrap: (store) => ({ ...store, hold: () => assert.fail('fast hold') }) });
   for (const number of [4, 3, 2]) assert.equal(kindOf(await deliver(number)), 'ack held');
@@ -71,7 +71,7 @@ test('F1: a process runs a message that became next in order while it was being 
   assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
 });
 
-test('F1: the sweep runs a fast-held message if its process crashes after the hold', async () => {
+test('F1: the sweep runs a message whose process crashed right after storing it with fastHold', async () => {
   const { holder, deliverAll, runs, clock, worker } = await sharedStream();
   void holder(() => deliverAll([1]), DIES_AFTER_HOLD).deliver(2);
   await clock.advance(100);
@@ -83,7 +83,7 @@ for (const [content, outcome] of [
   ['a', 'ack stale'],
   ['b', 'deadLetter SEQUENCE_CONFLICT'],
 ] as const) {
-  test(`F2: a copy that is held after its message has run is removed and returns ${outcome}`, async () => {
+  test(`F2: a duplicate that is stored after its message has run is removed, with the outcome ${outcome}`, async () => {
     const { holder, deliverAll, runs, stored, written } = await sharedStream();
     assert.equal(kindOf(await holder(() => deliverAll([1, 2])).deliver(2, { content })), outcome);
     assert.deepEqual([written, runs, stored()], [[2], ['1:a', '2:a'], [1, [9]]]);
@@ -99,7 +99,7 @@ test('F2: a message held after its number was skipped is a late arrival', async 
   );
 });
 
-test('F2: the sweep removes a stale copy that a crashed process held, and reports no gap', async () => {
+test('F2: the sweep removes a held duplicate of a completed message that a crashed process left', async () => {
   const { holder, deliverAll, runs, stored, clock, worker, state } = await sharedStream();
   void holder(() => deliverAll([1, 2, 3, 4, 5, 6, 7, 8]), DIES_AFTER_HOLD).deliver(2);
   await clock.advance(100);
@@ -108,7 +108,7 @@ test('F2: the sweep removes a stale copy that a crashed process held, and report
   assert.deepEqual([runs.length, stored(), state().waitingSince, state().readyAt], [9, [0, []], null, null]);
 });
 
-test('F2: a process without fastHold also removes stale held copies', async () => {
+test('F2: a process without fastHold also removes held duplicates of completed messages', async () => {
   const { worker, store, runs, heldNumbers } = bench();
   await worker().deliver(1);
   await store.hold?.(REF, {
@@ -120,7 +120,7 @@ test('F2: a process without fastHold also removes stale held copies', async () =
   assert.deepEqual([runs, heldNumbers()], [['1:a', '2:a'], []]);
 });
 
-test('F3: conflicting content that is held for a started message never runs, even after crashes', async () => {
+test('F3: a held message never runs if different content with its sequence number has already started', async () => {
   const { holder, worker, clock, runs, stored } = await sharedStream();
   const owner = worker({ faults: { 'commit 2': { kind: 'crash', when: 'before' } } });
   const start = async (): Promise<void> => {
@@ -144,7 +144,7 @@ test('F3: conflicting content that is held for a started message never runs, eve
   );
 });
 
-test('F4: a hold that is repeated after a lost reply is counted once', async () => {
+test('F4: a fastHold write that is repeated after a lost reply increments the held count once', async () => {
   const { holder, stored, written } = await sharedStream();
   const wrap = (store: Store): Store => ({
     ...store,
@@ -169,7 +169,7 @@ test('F4: a fast hold returns SEQUENCE_CONFLICT if different content has the sam
   assert.deepEqual([kindOf(outcome), stored()], ['deadLetter SEQUENCE_CONFLICT', [2, [3, 9]]]);
 });
 
-test('F5: a stale held copy that appears after the read does not cause a delivery to be acked', async () => {
+test('F5: a skipped message is a LATE_ARRIVAL even if another process concurrently stores a copy of it', async () => {
   const { holder, worker, change } = await sharedStream();
   await change({ readyAt: 0, waitingSince: null, gapAt: null });
   let hasRaced = false;
@@ -201,7 +201,7 @@ test("F6: a fast-held message is removed if the stream's epoch changed during th
   assert.deepEqual([kindOf(outcome), written, stored()], ['deadLetter EPOCH_MISMATCH', [2], [1, [9]]]);
 });
 
-test('F7: continuous fast holds do not prevent a gap from being skipped', async () => {
+test('F7: a gap is skipped after its timeout even if fastHold keeps storing later messages', async () => {
   const { holder, worker, clock, state, written } = await sharedStream({
     onGap: 'skip',
     gap: { timeout: '3s' },
@@ -215,7 +215,7 @@ test('F7: continuous fast holds do not prevent a gap from being skipped', async 
   assert.deepEqual([written.slice(0, 2), state().last], [[10, 11], 19]);
 });
 
-test('F7: the sweep clears the due time that a fast hold set on a blocked stream', async () => {
+test('F7: a blocked stream that a fastHold write marked as due is no longer due after one sweep', async () => {
   const { holder, worker, state, stored } = await sharedStream();
   const handler: Handler = async () => deadLetter(new Error('poison'));
   assert.equal(kindOf(await holder(() => worker({ handler }).deliver(1)).deliver(2)), 'ack held');

@@ -44,7 +44,7 @@ for (const [name, open] of firestoreServers('off')) {
       };
     }
 
-    test('uncounted failures and the last error are stored without a new format version', async () => {
+    test('a stream document stores its last error and its count of non-attempt failures in format 3', async () => {
       const { store, create, document } = made();
       const [ref, uncounted] = [newStream('failing'), { number: 1, failures: 4 }];
       const lastError = { number: 1, code: 'SLOW', text: 'No response.' };

@@ -98,7 +98,7 @@ for (const [name, open] of firestoreServers('off')) {
       }
     });
 
-    test('list uses one query instead of one per shard if no stream is due', async () => {
+    test('listing due streams takes a single query instead of one per shard if no stream is due', async () => {
       const store = firestoreStreams(opened.firestore, { collection: `idle-${randomUUID()}` });
       const ref = newStream();
       await store.commit(ref, NEW, { patch: patchOf({ readyAt: null }) });

@@ -111,13 +111,13 @@ test('the sweep does not skip a gap while the outbox is unavailable', async () =
   assert.deepEqual([(await sweep(context())).skipped, asked.length], [3, 3]);
 });
 
-test('the sweep ignores a waitingSince time that belongs to an earlier gap', async () => {
+test('the sweep does not skip a gap based on the age of an earlier gap in the same stream', async () => {
   const { clock, sweep, context } = await withGap({ onGap: 'skip' }, { gapAt: 0 });
   await clock.advance(60 * MINUTE);
   assert.deepEqual(await sweep(context()), NOTHING);
 });
 
-test('the sweep does not apply a repair result to a new gap that replaced the original gap', async () => {
+test("the sweep does not skip a new gap based on the outbox's response about the previous gap", async () => {
   for (const policy of ['skip', 'wait'] as const) {
     const asked: string[] = [];
     const repair: GapRepair = {
@@ -213,7 +213,7 @@ test('one sweep handles several pages of gaps and continues after streams that f
   assert.deepEqual([skipped, failed, drained], [227, 3, 227]);
 });
 
-test('messages older than the consumer are skipped with an info log and are not republished', async () => {
+test('messages from before the consumer joined are skipped with an info log and are not republished', async () => {
   const { asked, repair } = outboxOf();
   const start = { read: async () => ({ next: 12, epoch: 'e' }) };
   const opening = { last: 0, recentHashes: [], gapAt: 0, opening: 12 };

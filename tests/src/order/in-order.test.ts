@@ -140,7 +140,7 @@ test('a message runs once if the commit that starts its batch is repeated', asyn
   assert.deepEqual([runs.length, state().last], [1, 1]);
 });
 
-test('a stale delivery runs the held messages that are due in its stream', async () => {
+test('a duplicate of a completed message also triggers the held messages that are due in its stream', async () => {
   const { clock, worker, state, store } = bench();
   await deliverAll(worker(), [1, 3]);
   const ref = REF;
@@ -176,7 +176,7 @@ test('a sweep does not take over a live lease, even if its stream is due', async
   });
 });
 
-test("held messages run for half of the delivery's time limit, and a wake-up is requested for the rest", async () => {
+test('a delivery runs held messages for half of its time limit, then requests a wake-up for the rest', async () => {
   const { clock, worker, state, wakes } = bench();
   const slow: Handler = async () => {
     await sleep(clock, 7_000);
@@ -218,7 +218,7 @@ test('a handler that ignores its abort signal is abandoned, and its message is n
   assert.deepEqual([state().last, state().run?.number], [0, 1]);
 });
 
-test('an ack with unpublished outgoing messages holds the message without using an attempt', async () => {
+test('a message is held for a retry if its handler acks with outgoing messages that nothing published', async () => {
   const { worker, state } = bench();
   const outgoing = { topic: 't', data: Buffer.from('x'), attributes: {} };
   const { deliver } = worker({ handler: async () => ack('handled', [outgoing]) });

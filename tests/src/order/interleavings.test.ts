@@ -34,7 +34,7 @@ test('W2: a copy that is held while its message runs is removed when the message
   assert.deepEqual([runs, state().last, state().readyAt, heldNumbers()], [['1:a'], 1, null, []]);
 });
 
-test('W3: different content for a held, failed message is a conflict, and the original runs', async () => {
+test('W3: a failed message is retried with its original content, and other content is a conflict', async () => {
   const { clock, worker, runs, state } = bench();
   const { deliver, sweep } = worker({ handler: failing(1, '2:a') });
   assert.equal(kindOf(await deliver(2)), 'ack held');
@@ -62,7 +62,7 @@ test('W3: different content for a started message is a conflict, even if the mes
   assert.deepEqual([runs, state().last, state().run], [['1:a', '1:a'], 1, null]);
 });
 
-test('W4: a message runs immediately if its stream becomes idle before the hold commits', async () => {
+test('W4: an early message runs immediately if its predecessor completes before it is stored as held', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const running = worker({ handler: after(clock, 900) }).deliver(1);
   const late = worker({ faults: { 'commit 1': { kind: 'none', beforeMs: 3_000 } } });
@@ -73,7 +73,7 @@ test('W4: a message runs immediately if its stream becomes idle before the hold 
   assert.deepEqual([runs, state().last, heldNumbers()], [['1:a', '2:a'], 2, []]);
 });
 
-test('W5: a hold that arrives after its message has completed leaves no held copy', async () => {
+test('W5: a delayed write that would hold an already completed message stores nothing', async () => {
   const { clock, worker, state, heldNumbers } = bench();
   const running = worker({ handler: after(clock, 900) }).deliver(1);
   await clock.advance(500);
@@ -86,7 +86,7 @@ test('W5: a hold that arrives after its message has completed leaves no held cop
   assert.deepEqual([state().last, state().readyAt, heldNumbers()], [2, null, []]);
 });
 
-test('W6: a gap is recorded after a takeover and keeps its age through later crashes', async () => {
+test('W6: a gap is recorded after a lease takeover, and later crashes do not reset its age', async () => {
   const { clock, worker, state, heldNumbers } = bench();
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(1);
   await clock.advance(1_000);
@@ -108,7 +108,7 @@ test('W6: a gap is recorded after a takeover and keeps its age through later cra
   assert.deepEqual([state().last, state().waitingSince, heldNumbers()], [3, null, []]);
 });
 
-test('W7: the sweep runs a copy that was held during an aborted run', async () => {
+test("W7: the sweep runs a duplicate that was held while the original's handler was being aborted", async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const { deliver } = worker({ handler: untilAborted(clock) });
   const aborted = deliver(1);
@@ -170,7 +170,7 @@ test('W8: a run that lost its lease is acknowledged if another process completed
   assert.deepEqual([runs, state().last, state().lease], [['1:a', '1:a', '2:a'], 2, null]);
 });
 
-test('W8: a process cannot commit after its lease was taken over, even if `last` is unchanged', async () => {
+test('W8: a process cannot commit after its lease was taken over, even if the stream has not advanced', async () => {
   const { clock, worker, runs, state, heldNumbers } = bench();
   const stalls = worker({ faults: { 'commit 3': { kind: 'none', beforeMs: LEASE_MS + 3_000 } } });
   await stalls.deliver(2);
@@ -186,7 +186,7 @@ test('W8: a process cannot commit after its lease was taken over, even if `last`
   assert.deepEqual([runs.slice(2), state().last, heldNumbers()], [['1:a', '2:a'], 2, []]);
 });
 
-test('W9: a takeover counts as an attempt, but a claim in progress elsewhere does not', async () => {
+test('W9: a lease takeover counts as an attempt, but a dedup claim held by another process does not', async () => {
   const { clock, worker, state, runs } = bench();
   void worker({ faults: { 'commit 1': diesAfter } }).deliver(1);
   await clock.advance(1_000);

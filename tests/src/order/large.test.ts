@@ -87,7 +87,7 @@ test('a duplicate or conflicting large message leaves no extra payload in the pa
   assert.deepEqual([kindOf(other), live.size], ['deadLetter SEQUENCE_CONFLICT', 1]);
 });
 
-test('the payload of a held copy is deleted when its running message completes', async () => {
+test("a large duplicate's stored payload is deleted when the original message completes", async () => {
   const { clock, worker, live, state } = withPayloads();
   const slow: Handler = async () => {
     await clock.advance(0);

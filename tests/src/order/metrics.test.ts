@@ -40,7 +40,7 @@ test('metrics report poison messages, blocked and waiting streams and gaps, with
   assert.deepEqual(second('gaps.age'), [{ ...consumer, value: 0 }]);
 });
 
-test('stale.unknown counts only stale messages whose content could not be compared', async (t) => {
+test('the stale.unknown metric counts old duplicates whose content hash is no longer stored', async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const { worker } = bench({ onUnknownStale: 'ack' });

@@ -113,7 +113,7 @@ for (const [name, [mutation, plan]] of Object.entries(searched)) {
 
 const REF = { consumer: CONSUMER, source: SOURCE, key: 'k' };
 
-test('mutant: if a stale delivery does not run due messages, the stream stalls until a sweep', async () => {
+test('mutant: a stream stalls if a duplicate delivery does not trigger its due held messages', async () => {
   const hidden: Mutation = {
     store: (store) => ({
       ...store,
@@ -155,7 +155,7 @@ test('mutant: if a stale delivery does not run due messages, the stream stalls u
   }
 });
 
-test('mutant: if deliveries run failed messages, healthy messages exhaust their Pub/Sub attempts', async () => {
+test('mutant: a healthy message uses up its Pub/Sub attempts if its delivery retries a failing message', async () => {
   const nativeMax = 5;
   const deliveriesOf = async (isMutant: boolean, rule: boolean): Promise<number> => {
     const { clock, store } = bench();

@@ -38,7 +38,7 @@ test('a consumer that joins an existing stream runs its whole backlog in order a
   assert.equal(runs.at(-1), '1002:a');
 });
 
-test("a message from before the stream's start is a LATE_ARRIVAL instead of a stale ack", async () => {
+test('a message from before the consumer joined the stream is dead-lettered as LATE_ARRIVAL', async () => {
   const { clock, worker } = bench({ start: at(1_002), gap: GAP });
   await worker().deliver(1_001);
   await clock.advance(FIVE_MINUTES);

@@ -111,7 +111,7 @@ test('a message that crashes its process blocks its stream after maxAttempts sta
   assert.deepEqual([runs.length, state().last, state().blocked?.code], [3, 0, 'ATTEMPTS_EXHAUSTED']);
 });
 
-test('claims in progress elsewhere, lost leases and store outages never block a stream', async () => {
+test('dedup claims held by other processes, lost leases and store outages never block a stream', async () => {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { worker, state, runs } = made;
   const errors = [

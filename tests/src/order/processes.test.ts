@@ -142,7 +142,7 @@ test('P16: the attempt limit applies to a crashing message that is too large to 
   assert.deepEqual([runs.length, state().blocked?.code], [3, 'ATTEMPTS_EXHAUSTED']);
 });
 
-test('P16: a redelivered suspect message is held for a wake-up instead of running', async () => {
+test('P16: a message redelivered after a crash is held for a wake-up instead of running immediately', async () => {
   const { clock, worker, runs, state, wakes } = bench();
   void worker({ handler: killing(1) }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -215,7 +215,7 @@ test('P17: while the store hangs, each delivery returns retry at its own deadlin
   assert.deepEqual([at, kinds, runs], [[5_000, 20_000], ['retry LEASE_LOST', 'retry LEASE_LOST'], []]);
 });
 
-test('P17: the retries of one cycle share one budget of ten seconds', async () => {
+test('P17: a delivery retries an unavailable store for at most ten seconds in total', async () => {
   const { clock, worker } = bench();
   let calls = 0;
   const down = (store: Store): Store => ({
@@ -295,7 +295,7 @@ test('P18: the last delivery waits up to three seconds for its wake-up request',
   }
 });
 
-test('P18: stop() resolves only after every delivery has returned, including one awaiting a wake-up', async () => {
+test('P18: stop() waits for a delivery that is still requesting a wake-up task', async () => {
   const wake = (): Promise<void> => sleep(made.clock, 1_000);
   const made = bench({ wake });
   const { clock, worker } = made;
@@ -368,7 +368,7 @@ test('with maxAttempts 1, a crashing message does not block the messages before 
   assert.deepEqual(runs, ['1:a', '2:a']);
 });
 
-test('with maxAttempts 2, suspect messages run one at a time', async () => {
+test('with maxAttempts 2, messages that were running during a crash are retried one at a time', async () => {
   const { clock, worker } = bench({ retry: { maxAttempts: 2 } });
   const keys = ['a', 'b', 'c'];
   for (const key of keys) {

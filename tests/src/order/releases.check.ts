@@ -119,10 +119,14 @@ async function assertBothRan(key: string): Promise<void> {
 
 const LIMIT = { timeout: 300_000 };
 
-test('during a rollout, every message runs once and in order, and no delivery fails', LIMIT, async () => {
-  assert.deepEqual(await share('rollout', [old, current, otherOld]), []);
-  await assertBothRan('rollout');
-});
+test(
+  'old and new releases that share a stream run every message once, in order and without failures',
+  LIMIT,
+  async () => {
+    assert.deepEqual(await share('rollout', [old, current, otherOld]), []);
+    await assertBothRan('rollout');
+  },
+);
 
 test(
   'every message runs once and in order if fastHold is enabled before the rollout ends',
@@ -146,14 +150,18 @@ test('no message is lost or repeated if processes are killed after a fast hold',
   context.diagnostic(`${ends.filter((outcome) => outcome === 'killed').length} processes were killed`);
 });
 
-test('release ac5f078a stops at a stale held copy until a current process removes it', LIMIT, async () => {
-  const key = 'leftover';
-  assert.equal(await old.send(key, 1), 'ack');
-  const create = [{ ...heldAs(1), unchecked: { epoch: null } }];
-  assert.ok(await store.hold?.({ ...REF, key }, { commit: 'late', readyAt: Date.now() - 1_000, create }));
-  assert.equal(await old.send(key, 2), 'retry UNREADABLE_STATE');
-  assert.equal(await old.send(key), '1 failed');
-  assert.equal(await current.send(key), '0 failed');
-  assert.equal(await old.send(key, 2), 'ack');
-  assert.deepEqual((await runsOf(key)).numbers, [1, 2]);
-});
+test(
+  'the old release fails on a held duplicate of a completed message until the new release removes it',
+  LIMIT,
+  async () => {
+    const key = 'leftover';
+    assert.equal(await old.send(key, 1), 'ack');
+    const create = [{ ...heldAs(1), unchecked: { epoch: null } }];
+    assert.ok(await store.hold?.({ ...REF, key }, { commit: 'late', readyAt: Date.now() - 1_000, create }));
+    assert.equal(await old.send(key, 2), 'retry UNREADABLE_STATE');
+    assert.equal(await old.send(key), '1 failed');
+    assert.equal(await current.send(key), '0 failed');
+    assert.equal(await old.send(key, 2), 'ack');
+    assert.deepEqual((await runsOf(key)).numbers, [1, 2]);
+  },
+);

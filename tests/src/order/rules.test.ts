@@ -23,7 +23,7 @@ test('P1: a message that fails while its duplicate waits is held once', async ()
   assert.deepEqual([heldNumbers(), state().held, state().attempts], [[1], 1, 1]);
 });
 
-test('P2: conflicting content is rejected only after the other content is stored', async () => {
+test('P2: of two contents for one sequence number, the content that is stored first wins', async () => {
   const { clock, worker, runs, heldNumbers } = bench();
   // This commit is delayed. Meanwhile another process holds the content that this process would have rejected.
   const late = worker({ faults: { 'commit 1': { kind: 'none', beforeMs: 5_000 } } });
@@ -60,7 +60,8 @@ test('P2: if messages with two epochs arrive together, the second is an EPOCH_MI
 test("P3: a large message's payload is kept as long as a held copy refers to it", async () => {
   const made = large();
   const { clock, worker, runs, state, payloads } = made;
-  // The message is encoded for a hold, is then planned again, and runs as a delivery that outlasts its lease.
+  // The process prepares to hold the message, but its predecessor completes first. So the message runs directly, and
+  // its handler outlasts the lease.
   const slow = worker({
     faults: { 'commit 1': { kind: 'none', beforeMs: 2_000 } },
     handler: async () => {
@@ -100,7 +101,7 @@ test('P3: a batch that loses its lease does not delete the payloads of its large
   assert.deepEqual([...made.payloads.stored()], []);
 });
 
-test('P4: a stream visit with no time left writes nothing and counts no attempt', async () => {
+test('P4: a sweep with no time left does not change a stream or count an attempt', async () => {
   const { clock, worker, store, state } = bench();
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1);
   await clock.advance(1_000);
@@ -113,7 +114,7 @@ test('P4: a stream visit with no time left writes nothing and counts no attempt'
   assert.deepEqual([visited.taken, state()], [false, before]);
 });
 
-test('P5: a takeover with no message to run counts the attempt in a single write', async () => {
+test('P5: taking over an expired lease with no held messages counts the attempt in a single write', async () => {
   const { clock, worker, state } = bench();
   void worker({ faults: { 'commit 1': { kind: 'crash', when: 'after' } } }).deliver(1);
   await clock.advance(LEASE_MS + 1_000);
@@ -130,7 +131,7 @@ test('P5: a takeover with no message to run counts the attempt in a single write
   assert.deepEqual([state().readyAt, state().waitingSince], [null, null]);
 });
 
-test('P6: a conflict or stale outcome is never based on cached state', async () => {
+test('P6: after a database restore, cached state does not reject a message as a conflict or duplicate', async () => {
   const { worker, store, state, runs } = bench();
   const { deliver } = worker();
   for (const number of [1, 2, 3]) await deliver(number);
@@ -143,7 +144,7 @@ test('P6: a conflict or stale outcome is never based on cached state', async () 
   assert.deepEqual(runs.slice(3), ['1:a', '2:b']);
 });
 
-test('P6: a redelivered message is held again if a restore replaced its held copy', async () => {
+test('P6: a redelivered message is held again if a database restore replaced its held copy', async () => {
   const { worker, store, state, heldNumbers } = bench();
   const { deliver } = worker();
   for (const number of [1, 3]) await deliver(number);
@@ -158,7 +159,7 @@ test('P6: a redelivered message is held again if a restore replaced its held cop
   assert.deepEqual(heldNumbers(), [2, 3]);
 });
 
-test('P6: a redelivered message is held again if a restore reset the held count', async () => {
+test('P6: a redelivered message is held again if a database restore reset the held count', async () => {
   const { worker, store, state, heldNumbers } = bench();
   const { deliver } = worker();
   for (const number of [1, 3]) await deliver(number);
@@ -169,7 +170,7 @@ test('P6: a redelivered message is held again if a restore reset the held count'
   assert.deepEqual(heldNumbers(), [3]);
 });
 
-test('P6: a restore that changes the held messages is detected even if the counts are unchanged', async () => {
+test('P6: a process detects a database restore that changed the held messages but not their count', async () => {
   const { worker, store, state, heldNumbers, runs } = bench();
   const { deliver } = worker();
   for (const number of [1, 3, 5]) await deliver(number);
@@ -185,7 +186,7 @@ test('P6: a restore that changes the held messages is detected even if the count
   assert.deepEqual([runs.length, state().last, state().held], [4, 4, 1]);
 });
 
-test('W3: messages that started in one batch keep their own content hashes when the first is retried', async () => {
+test('W3: redelivered messages of a failed batch are not mistaken for content conflicts', async () => {
   const { worker, runs } = bench({ maxHeldBytes: 1 });
   const { deliver } = worker({ handler: failing('1', 1, () => retry(new Error('once'))) });
   const contents = [1, 2, 3].map((number) => ({ number, content: `content of ${number}` }));
@@ -273,7 +274,7 @@ test('if the stream document is unreadable, deliveries return retry and are neit
   assert.deepEqual([runs, heldNumbers()], [['1:a'], []]);
 });
 
-test('P9: a new delivery runs the held message before it in the same batch', async () => {
+test('P9: a new delivery also runs its held predecessor if that message is due', async () => {
   const { clock, worker, runs, contexts, state } = bench();
   await worker({ handler: failing('1', 1, () => retry(inProgressElsewhere('busy'))) }).deliver(1);
   await clock.advance(1_500);
@@ -281,7 +282,7 @@ test('P9: a new delivery runs the held message before it in the same batch', asy
   assert.deepEqual([runs, state().last, contexts.length], [['1:a', '1:a', '2:a'], 2, 3]);
 });
 
-test('P13: a batch of held messages can span several pages', async () => {
+test("P13: a batch of held messages can be larger than the store's pageSize", async () => {
   const { clock, worker, runs } = bench({ pageSize: 8 });
   const { deliver } = worker();
   for (let number = 120; number > 1; number -= 1) await deliver(number);

@@ -109,7 +109,7 @@ test('every message runs once if there are no faults', async () => {
   );
 });
 
-test('the ordering invariants hold when fast holds race with the owner of a stream', async (context) => {
+test("the ordering invariants hold when fastHold writes race with a stream's lease holder", async (context) => {
   const total = { applied: 0, leftovers: 0 };
   await fc.assert(
     fc.asyncProperty(plans(fc.constantFrom(0, 0.03, 0.08)), async (drawn) => {

@@ -32,7 +32,7 @@ for (const [what, first] of [
   });
 }
 
-test('P19: a sweep does not wait for a batch that a delivery has already planned', async () => {
+test('P19: a sweep does not wait for a stream that a delivery in its process is about to run', async () => {
   const { clock, worker, state, store, runs } = bench();
   await clock.until(worker().deliver(2));
   await clock.until(worker().streams.skip(REF, 1));
@@ -100,7 +100,7 @@ test('a busy stream is not counted as waiting after its gap has closed', async (
   assert.equal(await clock.until(store.count(CONSUMER, 'waiting')), 0);
 });
 
-test("a wake-up that sets a stream's start from its counter also runs the held message", async () => {
+test('a wake-up runs the first held message of a consumer that joined an existing stream', async () => {
   const { clock, worker, state } = bench({ start: { read: async () => ({ next: 11, epoch: 'e' }) } });
   const { deliver, streams } = worker();
   await clock.until(deliver(10));
@@ -109,7 +109,7 @@ test("a wake-up that sets a stream's start from its counter also runs the held m
   assert.equal(state().last, 10);
 });
 
-test('P19: a sweep leaves a stream when it has caught up, even if messages keep arriving', async () => {
+test("P19: a sweep finishes once a stream's backlog is cleared, even if new messages keep arriving", async () => {
   const { clock, worker } = bench();
   await clock.until(worker({ handler: async () => FAILED }).deliver(1));
   await clock.advance(3_000);
@@ -123,7 +123,7 @@ test('P19: a sweep leaves a stream when it has caught up, even if messages keep 
   assert.equal(done, 1);
 });
 
-test('P16: other streams continue after an exclusive run ends in the second half of its sweep', async () => {
+test('P16: other streams resume after a message suspected of a crash finishes a long exclusive run', async () => {
   const { clock, worker, state } = bench({ lease: '60s', retry: { maxAttempts: 2 } });
   void worker({ handler: () => new Promise<never>(() => {}) }).deliver(1);
   await clock.advance(63_000);
@@ -155,7 +155,7 @@ test("P20: a hung gap repair neither shortens a handler's time nor keeps the swe
   assert.deepEqual([state().last, isWhole], [1, false]);
 });
 
-test("P18: stop() writes another checkpoint if it is called during a checkpoint's commit", async () => {
+test('P18: stop() records completed messages even if an earlier progress commit is still in flight', async () => {
   const { clock, worker, state } = bench({ lease: '60s' });
   for (const number of [2, 3]) await clock.until(worker().deliver(number));
   const { deliver, streams } = worker({

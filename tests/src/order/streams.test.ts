@@ -187,7 +187,7 @@ test('the cache of held messages stays within 32 MB while 200 streams are busy',
   for (const key of keys) assert.equal(store.stateOf({ consumer: CONSUMER, source: SOURCE, key })?.last, 3);
 });
 
-test('the number of workers kept for commits with an unknown result is bounded', async () => {
+test('stream workers kept in memory after their commits failed are limited in number', async () => {
   const { store, clock } = bench();
   const down = { ...store, commit: () => Promise.reject(storeUnavailable('down')) };
   const workers = streamWorkers(streamPolicy(down, { clock }));

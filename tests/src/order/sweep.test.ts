@@ -116,7 +116,7 @@ const failingToList =
     },
   });
 
-test('a sweep rejects if it cannot list due streams', async () => {
+test('a sweep fails with STORE_UNAVAILABLE if it cannot list due streams', async () => {
   const down = visiting({ onGap: 'skip' }, { wrap: failingToList('due') });
   await assert.rejects(down.sweep(down.context()), { code: 'STORE_UNAVAILABLE' });
 });

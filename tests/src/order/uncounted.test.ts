@@ -30,7 +30,7 @@ function setUp(options: StreamOptions) {
   };
 }
 
-test('the backoff grows while the target is down, and resets for the next message', async () => {
+test("the backoff grows while a handler's downstream service returns 503, and resets for the next message", async () => {
   const { clock, errors, deliver, sweep, inspect } = setUp({
     retry: { min: '1s', max: '8s', maxAttempts: 2 },
   });

@@ -1,6 +1,6 @@
 /**
- * Tests when a stream visit ends and the state that it leaves, including visits that wait for their turn among suspect
- * streams.
+ * Tests when a sweep stops working on a stream, and the state that it leaves. Includes streams whose messages are
+ * suspected of a crash and must run one at a time.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ import { made } from '#shared/fixtures/stream-samples.ts';
 import { contextFor } from './schedule.ts';
 import { streamWorkers } from '#shared/order/in-order.ts';
 
-test('a stream visit ends immediately if deliveries are already running batches', async () => {
+test('a sweep leaves a stream immediately if deliveries are already running its messages', async () => {
   const { clock, store } = bench();
   const workers = streamWorkers(streamPolicy(store, { clock }));
   const slow = async () => {
@@ -34,7 +34,7 @@ test('a stream visit ends immediately if deliveries are already running batches'
   for (const one of outcomes) assert.equal((await one).kind, 'ack');
 });
 
-test('a suspect stream whose commit fails does not keep other suspect streams from running', async () => {
+test("after a crash, one stream's failing commit does not keep other interrupted streams from running", async () => {
   const { clock, store, worker } = bench();
   const suspect = { attempts: 2, suspectsTo: 1 };
   for (const [index, key] of ['a', 'b'].entries())
@@ -57,7 +57,7 @@ async function suspects(made: Bench, keys: readonly string[]): Promise<void> {
   await made.clock.advance(2 * LEASE_MS);
 }
 
-test('deliveries return immediately while their suspect stream waits for its turn', async () => {
+test('deliveries return immediately while their stream waits to run exclusively after a crash', async () => {
   const made = bench({ retry: { maxAttempts: 2 } });
   const { clock, state, runs } = made;
   await suspects(made, ['a', 'b']);
@@ -84,7 +84,7 @@ test('deliveries return immediately while their suspect stream waits for its tur
   assert.deepEqual([state('a').last, state('b').last], [1, 1]);
 });
 
-test("a suspect's delivery returns retry if it times out while waiting for its turn", async () => {
+test('a message suspected of a crash returns retry if it times out while waiting to run exclusively', async () => {
   const made = bench({ retry: { maxAttempts: 2 }, maxHeldBytes: 1 });
   const { clock, state } = made;
   await suspects(made, ['a', 'b']);

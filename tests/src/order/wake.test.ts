@@ -24,7 +24,7 @@ test('a slightly early wake-up waits until the stream is due', async () => {
   assert.equal(bed.clock.now(), dueAt);
 });
 
-test('a much too early wake-up requests a new wake-up', async () => {
+test('a wake-up that arrives 30 s before its stream is due requests a new wake-up', async () => {
   const later = visiting();
   const at = later.clock.now() + 30_000;
   await made(later.store, { attempts: 1, readyAt: at, nextTryAt: at }, [1]);
@@ -32,7 +32,7 @@ test('a much too early wake-up requests a new wake-up', async () => {
   assert.deepEqual([later.wakes, later.runs], [[{ key: 'k', atMs: at }], []]);
 });
 
-test('a wake-up waits until nextTryAt if that is later than readyAt', async () => {
+test("a wake-up for a due stream waits until the failed message's backoff has ended", async () => {
   const bed = visiting();
   const now = bed.clock.now();
   await made(bed.store, { attempts: 1, readyAt: now, nextTryAt: now + 3_000 }, [1]);

@@ -102,7 +102,7 @@ test('one relay pass publishes a thousand streams with one row each', async () =
   assert.ok(store.rows().every(({ state }) => state === 'sent'));
 });
 
-test("afterCommit publishes a row that was committed just after a running flush's last read", async () => {
+test('afterCommit publishes a row that commits just as an earlier afterCommit on its key is finishing', async () => {
   let looks = 0;
   const { clock, store, relayOf, texts } = world({
     async network(request, send) {
@@ -168,7 +168,7 @@ test('during a backlog, the relay loop publishes new rows of other keys and upda
   assert.ok((age?.value ?? 0) >= 10);
 });
 
-test('the relay loop publishes a twentieth of a backlog before it reads the backlog again', async (t) => {
+test('the relay loop does not rescan a slow backlog until it has published 5% of it', async (t) => {
   const { clock, passes, stop } = await backlog(1_000);
   t.after(stop);
   await clock.advance(60_000);

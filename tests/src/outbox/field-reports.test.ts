@@ -60,7 +60,7 @@ test('B01, B50: add rejects a message that Pub/Sub would reject, before it write
   assert.deepEqual(taken.numbers, [1, 2]);
 });
 
-test('B12: a repeated call with the same ID returns the original numbers and adds no row', async () => {
+test('B12: adding a message again with the same ID returns its original sequence number and adds no row', async () => {
   const { store, add, texts, relayOf } = world();
   const first = await add('a', { ...K, id: 'order 1' });
   const again = await add('a', { ...K, id: 'order 1' });

@@ -55,7 +55,7 @@ for (const [name, open] of servers) {
       return { firestore, rows, store, publisher, relayed, add, published };
     }
 
-    test('a relay that was frozen while reading the scan bound still finds every due row', async () => {
+    test('a relay that is frozen for ten minutes at the start of a pass still finds every due row', async () => {
       const { firestore, rows, store } = setUp();
       await firestore.runTransaction(async (transaction) =>
         (await outbox(store).reserve(transaction, {})).add(message('a')),
@@ -95,7 +95,7 @@ for (const [name, open] of servers) {
       );
     });
 
-    test('B3: a transaction that is retried after a lost commit reply adds one row with one number', async () => {
+    test('B3: a transaction retried after a lost commit reply adds one row with one sequence number', async () => {
       const { firestore, store, relayed } = setUp();
       const key = randomUUID();
       const box = outbox(store, { relay: relayed });
@@ -186,8 +186,8 @@ for (const [name, open] of servers) {
         flush: '3 reads, 3 writes',
         reserveLoose: '1 reads, 1 writes',
         flushLoose: '1 reads, 1 writes',
-        // A pass reads the bound, each shard and the count of blocked streams. The first pass also runs three queries
-        // for unmigrated data.
+        // A pass reads the time from which it scans, each shard and the count of blocked streams. The first pass also
+        // runs three queries for unmigrated data.
         firstPass: '22 reads, 1 writes',
         idlePass: '18 reads, 0 writes',
       });
@@ -207,7 +207,7 @@ for (const [name, open] of servers) {
       assert.ok(!PENDING_FIELDS.some((field) => ['message', 'payload'].includes(field)));
     });
 
-    test('tailRow uses the expected Firestore reads and writes for sent and unsent rows', async (t) => {
+    test('relay.tailRow uses the expected Firestore reads and writes for sent and unsent rows', async (t) => {
       const { add, relayed, firestore, rows, published } = setUp();
       const known = new Set<string>();
       const commit = async (key?: string): Promise<Readonly<{ id: string; added: Added }>> => {

@@ -42,7 +42,7 @@ function withPayloads() {
   return { clock, store, relayOf, published, payloads, add };
 }
 
-test('a large row and its successors wait for a relay that has the payload store', async () => {
+test('a large row and later rows of its stream stay pending until a relay has the payload store', async () => {
   const { clock, relayOf, published, payloads, add } = withPayloads();
   await add(large('a', 10));
   await add(large('b'));

@@ -12,18 +12,18 @@ const page = readFileSync(FIELDS_PAGE, 'utf8');
 const withVerdict = (text: string, wanted: string): readonly string[] =>
   [...verdictsIn(text)].flatMap(([field, verdict]) => (verdict === wanted ? field : []));
 
-test('fields.md classifies every method and field in the descriptors', () => {
+test("fields.md classifies every API method and field in Google's protobuf descriptors", () => {
   assert.deepEqual(withVerdict(regenerateFields(page), 'undecided'), []);
   assert.equal(regenerateFields(page), page, 'npm run conformance writes it');
 });
 
-test('a field that is missing from fields.md is listed as undecided', () => {
+test('regenerateFields marks an API field as undecided if fields.md does not list it', () => {
   assert.deepEqual(withVerdict(regenerateFields(page.replace('kmsKeyName', '')), 'undecided'), [
     'Pub/Sub Topic.kmsKeyName',
   ]);
 });
 
-test('the servers reject every field that fields.md lists as refused', async (t) => {
+test('the emulators reject every API field that fields.md lists as refused', async (t) => {
   const seed = seedFrom({
     project: 'demo-p',
     topics: { orders: { subscriptions: ['billing'] } },

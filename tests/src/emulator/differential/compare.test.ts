@@ -15,7 +15,7 @@ const open: Open<string> = () => {
 const PROGRAM = ['add', 'read', 'add', 'wait', 'add', 'add', 'read', 'add', 'read'];
 const isReadOnly = (step: string): boolean => step === 'read';
 
-test('shrinks a difference to the shortest program that shows it', async () => {
+test('shrink reduces a difference between two servers to the shortest call sequence that shows it', async () => {
   const rules = { decisions: [], isReadOnly };
   const { undecided } = await compare(PROGRAM, open, rules);
   assert.deepEqual(await shrink(undecided!, open, rules), {
@@ -26,7 +26,7 @@ test('shrinks a difference to the shortest program that shows it', async () => {
   });
 });
 
-test('compare continues after a known difference in a read-only step', async () => {
+test('compare keeps comparing two servers after an accepted difference in a read-only call', async () => {
   const four: Decision<string> = { what: '', why: '', covers: ({ ours }) => ours === 4 };
   const { decided, undecided } = await compare(PROGRAM, open, { decisions: [four], isReadOnly });
   assert.deepEqual([decided, undecided?.ours], [[four], 5]);

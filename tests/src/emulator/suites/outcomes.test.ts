@@ -19,7 +19,7 @@ test('outcomesIn reports a pytest test as failed if its teardown fails', () => {
   assert.deepEqual(read('t.py::a[x y] PASSED [1%]', 't.py::a[x y] ERROR [1%]'), { 'a[x y]': 'failed' });
 });
 
-test('outcomesIn gives a watermill test the result of its randomly named subtest', () => {
+test("outcomesIn gives a Go test the result of its subtest if the subtest's name is a random UUID", () => {
   assert.deepEqual(read('--- PASS: A (0s)', `    --- SKIP: A/${crypto.randomUUID()} (0s)`), { A: 'skipped' });
 });
 

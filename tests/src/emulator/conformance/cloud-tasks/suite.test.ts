@@ -5,7 +5,7 @@ import { cloudTasksSuite } from './suite.ts';
 
 testSuite(cloudTasksSuite);
 
-test('every case has a unique title within its feature', () => {
+test('every Cloud Tasks conformance case has a unique title within its feature', () => {
   const titles = cloudTasksSuite.cases.map(({ feature, title }) => `${feature}: ${title}`);
   assert.deepEqual(titles.length, new Set(titles).size);
 });

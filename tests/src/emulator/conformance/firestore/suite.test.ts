@@ -5,7 +5,7 @@ import { firestoreSuite } from './suite.ts';
 
 testSuite(firestoreSuite);
 
-test('every case has a unique title within its feature', () => {
+test('every Firestore conformance case has a unique title within its feature', () => {
   const titles = firestoreSuite.cases.map(({ feature, title }) => `${feature}: ${title}`);
   assert.equal(titles.length, new Set(titles).size);
 });

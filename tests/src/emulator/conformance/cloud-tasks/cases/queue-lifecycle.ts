@@ -49,7 +49,7 @@ export const queueLifeCases: readonly TasksCase[] = [
   life('DeleteQueue returns NOT_FOUND for an unknown queue', RECORDED, async (world) => {
     await refused(remove(world), 'NOT_FOUND', GONE);
   }),
-  life('DeleteQueue returns NOT_FOUND the second time', RECORDED, async (world) => {
+  life('DeleteQueue returns NOT_FOUND for a queue that was already deleted', RECORDED, async (world) => {
     await openAndRemove(world);
     await refused(remove(world), 'NOT_FOUND', GONE);
   }),
@@ -104,7 +104,7 @@ export const queueLifeCases: readonly TasksCase[] = [
     await world.pass(DAY_MS);
     assert.equal(world.target.received.length, 0, 'a paused queue dispatched a task');
   }),
-  life('a resumed queue dispatches the tasks that became due', METHODS, async (world) => {
+  life('a resumed queue dispatches the tasks that became due while it was paused', METHODS, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world);
@@ -147,7 +147,7 @@ export const queueLifeCases: readonly TasksCase[] = [
     const { purgeTime } = await get(world, 'GetQueue', world.queue);
     assert.equal(Number(purgeTime?.seconds) * 1_000, world.now());
   }),
-  life('deletes a task after 31 days even if it is still being retried', CREATE_QUEUE, async (world) => {
+  life('a task is deleted after 31 days even if it is still being retried', CREATE_QUEUE, async (world) => {
     await openQueue(world, {
       retryConfig: { maxAttempts: -1, minBackoff: seconds(43_200), maxBackoff: seconds(43_200) },
     });
@@ -158,7 +158,7 @@ export const queueLifeCases: readonly TasksCase[] = [
     await world.pass(3 * 3_600_000);
     await refused(world.call('GetTask', byName(world, 't')), 'NOT_FOUND');
   }),
-  life('deletes a task that is 31 days old from a paused queue', CREATE_QUEUE, async (world) => {
+  life('a task in a paused queue is deleted after 31 days', CREATE_QUEUE, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     await createTask(world, {}, 't');

@@ -15,7 +15,7 @@ const countAt = (at: readonly number[], milliseconds: number): number =>
 
 export const rateCases: readonly TasksCase[] = [
   of(
-    'dispatches an initial burst, and then one task per second at a rate of 1',
+    'a queue with a rate limit of 1 dispatches an initial burst, and then one task per second',
     RATE_LIMITS,
     async (world) => {
       const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 1 } });
@@ -31,24 +31,32 @@ export const rateCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('supports a rate below one dispatch per second', RATE_LIMITS, async (world) => {
-    await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.1 } });
-    await create(world, 13);
-    const from = world.now();
-    await world.pass(HOUR_MS);
-    assert.deepEqual(times(world, from).slice(-3), [10_000, 20_000, 30_000]);
-  }),
-  of('at the maximum rate, dispatches a burst and then one task every 2 ms', RATE_LIMITS, async (world) => {
-    const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
-    await world.call('PauseQueue', { name: world.queue });
-    await create(world, 120);
-    await world.call('ResumeQueue', { name: world.queue });
-    const from = world.now();
-    await world.pass(1_000);
-    const burst = rateLimits['maxBurstSize'] ?? 0;
-    const rest = Array.from({ length: 120 - burst }, (_, n) => (n + 1) * 2);
-    assert.deepEqual(times(world, from).slice(burst), rest);
-  }),
+  of(
+    'a queue with a rate limit of 0.1 dispatches one task every 10 seconds after its burst',
+    RATE_LIMITS,
+    async (world) => {
+      await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.1 } });
+      await create(world, 13);
+      const from = world.now();
+      await world.pass(HOUR_MS);
+      assert.deepEqual(times(world, from).slice(-3), [10_000, 20_000, 30_000]);
+    },
+  ),
+  of(
+    'a queue at the maximum rate of 500 dispatches a burst, and then one task every 2 ms',
+    RATE_LIMITS,
+    async (world) => {
+      const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
+      await world.call('PauseQueue', { name: world.queue });
+      await create(world, 120);
+      await world.call('ResumeQueue', { name: world.queue });
+      const from = world.now();
+      await world.pass(1_000);
+      const burst = rateLimits['maxBurstSize'] ?? 0;
+      const rest = Array.from({ length: 120 - burst }, (_, n) => (n + 1) * 2);
+      assert.deepEqual(times(world, from).slice(burst), rest);
+    },
+  ),
   of('the token bucket refills up to the burst size while the queue is idle', RATE_LIMITS, async (world) => {
     const { rateLimits } = await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 1 } });
     const burst = rateLimits['maxBurstSize'] ?? 0;
@@ -58,7 +66,7 @@ export const rateCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(world.target.received.length, 2 * burst);
   }),
-  of('retries count against the rate like first attempts', RATE_LIMITS, async (world) => {
+  of("retries count against a queue's rate limit like first attempts", RATE_LIMITS, async (world) => {
     await openQueue(world, {
       rateLimits: { maxDispatchesPerSecond: 1 },
       retryConfig: { minBackoff: seconds(1), maxBackoff: seconds(1), maxAttempts: 2 },
@@ -70,7 +78,7 @@ export const rateCases: readonly TasksCase[] = [
     const at = times(world, from);
     assert.deepEqual([at.length, countAt(at, 5_000), countAt(at, 10_000)], [20, 15, 20]);
   }),
-  of('never has more attempts in flight than maxConcurrentDispatches', RATE_LIMITS, async (world) => {
+  of('a queue never has more attempts in flight than maxConcurrentDispatches', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxConcurrentDispatches: 3 } });
     world.target.answer.with = () => 'hang';
     await create(world, 5);
@@ -97,9 +105,9 @@ export const rateCases: readonly TasksCase[] = [
       [10, 11],
     );
   }),
-  // The order is not guaranteed. With one dispatch at a time and all tasks due, this server sends the earliest schedule
-  // time first.
-  of('dispatches every task exactly once, in any order', PITFALLS, async (world) => {
+  // Cloud Tasks does not guarantee a dispatch order, so the test sorts the task IDs. The embedded server sends the
+  // earliest schedule time first if all tasks are due and it dispatches one at a time.
+  of('a queue dispatches each scheduled task exactly once, in any order', PITFALLS, async (world) => {
     await openQueue(world);
     for (const [id, milliseconds] of [
       ['late', 3_000],

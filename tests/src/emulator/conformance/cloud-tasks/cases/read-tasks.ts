@@ -132,7 +132,7 @@ export const readTaskCases: readonly TasksCase[] = [
       Array.from({ length: 7 }, (_, n) => taskName(world, `t${n}`)),
     );
   }),
-  of('Google’s client iterates over all tasks', LIST_TASKS, async (world) => {
+  of('listTasksAsync in Google’s client iterates over the tasks of all pages', LIST_TASKS, async (world) => {
     await several(world, 5);
     let count = 0;
     for await (const task of world.client().listTasksAsync({ parent: world.queue, pageSize: 2 }))

@@ -65,7 +65,7 @@ export const answerCases: readonly TasksCase[] = [
   }),
   of('an attempt fails if it has no response by its deadline', TASK, timeout),
   of(
-    'a timeout counts as a retry and not as an execution, with the previous response 504',
+    "after a timeout, the retry's headers report one retry, no execution and the previous response 504",
     RECORDED,
     async (world) => {
       await timeout(world);
@@ -103,7 +103,7 @@ export const answerCases: readonly TasksCase[] = [
       },
     ),
   ),
-  of('accepts a date in Retry-After', HTTP_REQUEST, async (world) => {
+  of("a retry waits until the date in the target's Retry-After header", HTTP_REQUEST, async (world) => {
     const at = new Date(world.now() + 300_000).toUTCString();
     world.target.answer.with = (n) => (n === 0 ? { status: 503, headers: { 'retry-after': at } } : 200);
     const from = world.now();
@@ -111,12 +111,16 @@ export const answerCases: readonly TasksCase[] = [
     await world.pass(DAY_MS);
     assert.deepEqual(times(world, from), [0, 300_000]);
   }),
-  of('waits for the full backoff if Retry-After is shorter', HTTP_REQUEST, async (world) => {
-    await openQueue(world, { retryConfig: { minBackoff: seconds(60) } });
-    world.target.answer.with = (n) => (n === 0 ? { status: 503, headers: { 'retry-after': '1' } } : 200);
-    const from = world.now();
-    await createTask(world);
-    await world.pass(DAY_MS);
-    assert.deepEqual(times(world, from), [0, 60_000]);
-  }),
+  of(
+    "a retry waits for the full backoff if the target's Retry-After is shorter",
+    HTTP_REQUEST,
+    async (world) => {
+      await openQueue(world, { retryConfig: { minBackoff: seconds(60) } });
+      world.target.answer.with = (n) => (n === 0 ? { status: 503, headers: { 'retry-after': '1' } } : 200);
+      const from = world.now();
+      await createTask(world);
+      await world.pass(DAY_MS);
+      assert.deepEqual(times(world, from), [0, 60_000]);
+    },
+  ),
 ];

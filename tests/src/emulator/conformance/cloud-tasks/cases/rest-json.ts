@@ -12,18 +12,29 @@ const post = async (world: TasksWorld, task: object) =>
   await world.http('POST', queuePath(world, '/tasks'), { task, responseView: 'FULL' });
 
 export const restJsonCases: readonly TasksCase[] = [
-  of('accepts enums as numbers, and returns numbers with enum-encoding=int', JSON_MAPPING, async (world) => {
-    await openQueue(world);
-    const { body } = await world.http('POST', queuePath(world, '/tasks?%24alt=json%3Benum-encoding%3Dint'), {
-      task: {
-        scheduleTime: new Date(world.now() + HOUR_MS).toISOString(),
-        httpRequest: { url: world.target.url, httpMethod: 3 },
-      },
-      responseView: 2,
-    });
-    assert.deepEqual([body['view'], (body['httpRequest'] as Record<string, unknown>)['httpMethod']], [2, 3]);
-  }),
-  of('accepts field names in snake case', JSON_MAPPING, async (world) => {
+  of(
+    'the REST API accepts enums as numbers, and returns numbers with enum-encoding=int',
+    JSON_MAPPING,
+    async (world) => {
+      await openQueue(world);
+      const { body } = await world.http(
+        'POST',
+        queuePath(world, '/tasks?%24alt=json%3Benum-encoding%3Dint'),
+        {
+          task: {
+            scheduleTime: new Date(world.now() + HOUR_MS).toISOString(),
+            httpRequest: { url: world.target.url, httpMethod: 3 },
+          },
+          responseView: 2,
+        },
+      );
+      assert.deepEqual(
+        [body['view'], (body['httpRequest'] as Record<string, unknown>)['httpMethod']],
+        [2, 3],
+      );
+    },
+  ),
+  of('the REST API accepts field names in snake case', JSON_MAPPING, async (world) => {
     await openQueue(world);
     assert.equal(
       (await post(world, { http_request: { url: world.target.url, http_method: 'PUT' } })).status,
@@ -32,13 +43,13 @@ export const restJsonCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.equal(world.target.received[0]?.method, 'PUT');
   }),
-  of('returns 400 for an unknown field', JSON_MAPPING, async (world) => {
+  of('the REST API returns 400 for an unknown field', JSON_MAPPING, async (world) => {
     await openQueue(world);
     const { status, body } = await post(world, { httpRequest: { url: world.target.url }, colour: 'red' });
     assert.equal(status, 400);
     assert.match(JSON.stringify(body), /colour/);
   }),
-  of('returns 400 for a request body that is not JSON', ERRORS, async (world) => {
+  of('the REST API returns 400 for a request body that is not JSON', ERRORS, async (world) => {
     await openQueue(world);
     assert.equal((await world.http('POST', queuePath(world, '/tasks'), '{')).status, 400);
   }),

@@ -21,7 +21,7 @@ const post = async (world: TasksWorld, task: object) =>
   await world.http('POST', queuePath(world, '/tasks'), { task, responseView: 'FULL' });
 
 export const restCases: readonly TasksCase[] = [
-  of('Google’s client creates a queue and a task with fallback: true', METHODS, async (world) => {
+  of('Google’s client in REST mode (fallback: true) creates a queue and a task', METHODS, async (world) => {
     const client = await world.restClient();
     await client.createQueue({ parent: world.parent, queue: { name: world.queue } });
     const task = { httpRequest: { url: world.target.url, body: Buffer.from([0, 255]) } };
@@ -30,7 +30,7 @@ export const restCases: readonly TasksCase[] = [
     assert.ok(created.name?.startsWith(`${world.queue}/tasks/`));
     assert.deepEqual(world.target.received[0]?.body, Buffer.from([0, 255]));
   }),
-  of('Google’s client reports gRPC error codes with fallback: true', ERRORS, async (world) => {
+  of('Google’s client in REST mode (fallback: true) reports gRPC error codes', ERRORS, async (world) => {
     const client = await world.restClient();
     await assert.rejects(client.getTask({ name: taskName(world, 't') }), (error: { code?: number }) => {
       assert.equal(error.code, 5);
@@ -57,18 +57,22 @@ export const restCases: readonly TasksCase[] = [
     const { body } = await world.http('GET', `/v2/${world.parent}/queues?pageSize=5`);
     assert.equal((body['queues'] as readonly unknown[]).length, 1);
   }),
-  of('PATCH …/queues/Q?updateMask=… updates a queue by a mask in camel case', UPDATE_QUEUE, async (world) => {
-    await openQueue(world, { retryConfig: { maxAttempts: 7 } });
-    const { body } = await world.http(
-      'PATCH',
-      queuePath(world, '?updateMask=rateLimits.maxConcurrentDispatches'),
-      {
-        rateLimits: { maxConcurrentDispatches: 4 },
-      },
-    );
-    assert.equal((body['rateLimits'] as Record<string, unknown>)['maxConcurrentDispatches'], 4);
-    assert.equal((body['retryConfig'] as Record<string, unknown>)['maxAttempts'], 7);
-  }),
+  of(
+    'PATCH …/queues/Q changes only the fields that its camel-case updateMask names',
+    UPDATE_QUEUE,
+    async (world) => {
+      await openQueue(world, { retryConfig: { maxAttempts: 7 } });
+      const { body } = await world.http(
+        'PATCH',
+        queuePath(world, '?updateMask=rateLimits.maxConcurrentDispatches'),
+        {
+          rateLimits: { maxConcurrentDispatches: 4 },
+        },
+      );
+      assert.equal((body['rateLimits'] as Record<string, unknown>)['maxConcurrentDispatches'], 4);
+      assert.equal((body['retryConfig'] as Record<string, unknown>)['maxAttempts'], 7);
+    },
+  ),
   ...(['pause', 'resume', 'purge'] as const).map((verb) =>
     of(`POST …/queues/Q:${verb}`, METHODS, async (world) => {
       await openQueue(world);
@@ -87,7 +91,7 @@ export const restCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.deepEqual([status, world.target.received[0]?.body], [200, Buffer.from([0, 255])]);
   }),
-  of('returns 400 for a task body that is not base64', JSON_MAPPING, async (world) => {
+  of('POST …/tasks returns 400 for a task body that is not base64', JSON_MAPPING, async (world) => {
     await openQueue(world);
     assert.equal(
       (await post(world, { httpRequest: { url: world.target.url, body: 'not base64!' } })).status,

@@ -49,7 +49,7 @@ export const retryCases: readonly TasksCase[] = [
     const at = await attempts(world, { maxAttempts: 6 });
     assert.deepEqual(waits(at.map((second) => second * 1_000)).map(Math.round), [100, 200, 400, 800, 1_600]);
   }),
-  of('never waits longer than the maximum backoff', RETRY_CONFIG, async (world) => {
+  of('the wait between retries never exceeds maxBackoff', RETRY_CONFIG, async (world) => {
     const at = await attempts(world, {
       minBackoff: seconds(1),
       maxBackoff: seconds(5),
@@ -62,15 +62,15 @@ export const retryCases: readonly TasksCase[] = [
     const at = await attempts(world, { minBackoff: seconds(7), maxBackoff: seconds(7), maxAttempts: 4 });
     assert.deepEqual(waits(at), [7, 7, 7]);
   }),
-  of('deletes a task after maxAttempts attempts', RETRY_CONFIG, async (world) => {
+  of('a failing task is deleted after maxAttempts attempts', RETRY_CONFIG, async (world) => {
     assert.equal((await attempts(world, { maxAttempts: 5 })).length, 5);
     await gone(world);
   }),
-  of('makes a single attempt if maxAttempts is 1', RETRY_CONFIG, async (world) => {
+  of('a failing task is not retried if maxAttempts is 1', RETRY_CONFIG, async (world) => {
     assert.equal((await attempts(world, { maxAttempts: 1 })).length, 1);
     await gone(world);
   }),
-  of('makes 100 attempts by default', RETRY_CONFIG, async (world) => {
+  of('a failing task gets 100 attempts by default', RETRY_CONFIG, async (world) => {
     assert.equal((await attempts(world, {}, 10 * DAY_MS)).length, 100);
     await gone(world);
   }),
@@ -78,17 +78,21 @@ export const retryCases: readonly TasksCase[] = [
     await attempts(world, { maxAttempts: 2 });
     await refused(world.call('RunTask', byName(world, 't')), 'NOT_FOUND');
   }),
-  of('keeps retrying if maxAttempts is -1', RETRY_CONFIG, async (world) => {
-    const at = await attempts(
-      world,
-      { maxAttempts: -1, minBackoff: seconds(6 * 3_600), maxBackoff: seconds(6 * 3_600) },
-      28 * DAY_MS,
-    );
-    assert.equal(at.length, 113);
-    await get(world, 'GetTask', taskName(world, 't'));
-  }),
   of(
-    'keeps retrying after maxAttempts until maxRetryDuration has also passed',
+    'a failing task is retried without an attempt limit if maxAttempts is -1',
+    RETRY_CONFIG,
+    async (world) => {
+      const at = await attempts(
+        world,
+        { maxAttempts: -1, minBackoff: seconds(6 * 3_600), maxBackoff: seconds(6 * 3_600) },
+        28 * DAY_MS,
+      );
+      assert.equal(at.length, 113);
+      await get(world, 'GetTask', taskName(world, 't'));
+    },
+  ),
+  of(
+    'a failing task is retried beyond maxAttempts until maxRetryDuration has also passed',
     RETRY_CONFIG,
     async (world) => {
       const at = await attempts(world, {
@@ -102,7 +106,7 @@ export const retryCases: readonly TasksCase[] = [
     },
   ),
   of(
-    'keeps retrying after maxRetryDuration until maxAttempts is also reached',
+    'a failing task is retried beyond maxRetryDuration until maxAttempts is also reached',
     RETRY_CONFIG,
     async (world) => {
       const at = await attempts(world, {
@@ -115,7 +119,7 @@ export const retryCases: readonly TasksCase[] = [
       await gone(world);
     },
   ),
-  of('stops retrying after maxRetryDuration if attempts are unlimited', RETRYING, async (world) => {
+  of('retries of a task stop after maxRetryDuration if attempts are unlimited', RETRYING, async (world) => {
     const at = await attempts(world, {
       maxAttempts: -1,
       maxRetryDuration: seconds(35),
@@ -129,7 +133,7 @@ export const retryCases: readonly TasksCase[] = [
     await attempts(world, { maxAttempts: 2 }, 60_000);
     await refused(createTask(world, {}, 't'), 'ALREADY_EXISTS');
   }),
-  of('a success ends the retries', RETRY_CONFIG, async (world) => {
+  of('a task is deleted and not retried again once a retry succeeds', RETRY_CONFIG, async (world) => {
     await openQueue(world);
     world.target.answer.with = (n) => (n < 2 ? 500 : 200);
     await createTask(world, {}, 't');
@@ -137,12 +141,12 @@ export const retryCases: readonly TasksCase[] = [
     assert.equal(world.target.received.length, 3);
     await gone(world);
   }),
-  of('a task shows the schedule time of its next attempt', TASK, async (world) => {
+  of("after a failed attempt, a task's scheduleTime is the time of its next attempt", TASK, async (world) => {
     await attempts(world, { minBackoff: seconds(30) }, 0);
     const { scheduleTime } = await get(world, 'GetTask', taskName(world, 't'));
     assert.equal(Number(scheduleTime.seconds) * 1_000, world.now() + 30_000);
   }),
-  of('a task counts its dispatches and responses', TASK, async (world) => {
+  of("GetTask reports a task's attempts in dispatchCount and responseCount", TASK, async (world) => {
     await attempts(world, { minBackoff: seconds(10) }, 15_000);
     const { dispatchCount, responseCount } = await get(world, 'GetTask', taskName(world, 't'));
     assert.deepEqual([dispatchCount, responseCount], [2, 2]);

@@ -85,7 +85,7 @@ export const runTaskCases: readonly TasksCase[] = [
     },
   ),
   of(
-    'counts the backoff from the time of RunTask, however long the attempt took',
+    'the backoff after a failed RunTask starts at the call, however long the attempt took',
     RUN_TASK,
     async (world) => {
       await openQueue(world, { retryConfig: { minBackoff: seconds(100) } });

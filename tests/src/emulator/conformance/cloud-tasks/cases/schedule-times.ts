@@ -10,20 +10,20 @@ const of = section('Creating tasks: schedule times');
 const FAR = /Schedule time must be no more than 720h in the future\./;
 
 export const scheduleCases: readonly TasksCase[] = [
-  of('sets the schedule time to now if it is absent', METHODS, async (world) => {
+  of('CreateTask sets the schedule time to now if it is absent', METHODS, async (world) => {
     await openQueue(world);
     assert.equal(Number((await createTask(world)).scheduleTime.seconds) * 1_000, world.now());
   }),
-  of('sets the schedule time to now if it is in the past', METHODS, async (world) => {
+  of('CreateTask sets the schedule time to now if it is in the past', METHODS, async (world) => {
     await openQueue(world);
     const { scheduleTime } = await createTask(world, { scheduleTime: seconds(1_000) });
     assert.equal(Number(scheduleTime.seconds) * 1_000, world.now());
   }),
-  of('accepts a schedule time 720 hours ahead', QUOTAS, async (world) => {
+  of('CreateTask accepts a schedule time 720 hours ahead', QUOTAS, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, 720 * HOUR_MS) });
   }),
-  of('rejects a schedule time more than 720 hours ahead', QUOTAS, async (world) => {
+  of('CreateTask rejects a schedule time more than 720 hours ahead', QUOTAS, async (world) => {
     await openQueue(world);
     await refused(
       createTask(world, { scheduleTime: later(world, 720 * HOUR_MS + 1_000) }),
@@ -31,11 +31,11 @@ export const scheduleCases: readonly TasksCase[] = [
       FAR,
     );
   }),
-  of('rejects a schedule time ten years ahead instead of clamping it', QUOTAS, async (world) => {
+  of('CreateTask rejects a schedule time ten years ahead instead of clamping it', QUOTAS, async (world) => {
     await openQueue(world);
     await refused(createTask(world, { scheduleTime: later(world, 3_650 * DAY_MS) }), 'INVALID_ARGUMENT', FAR);
   }),
-  of('dispatches at the schedule time, and not before', METHODS, async (world) => {
+  of('a task is dispatched at its schedule time, and not before', METHODS, async (world) => {
     await openQueue(world);
     await createTask(world, { scheduleTime: later(world, 60_000) });
     await world.pass(59_999);
@@ -44,7 +44,7 @@ export const scheduleCases: readonly TasksCase[] = [
     assert.equal(world.target.received.length, 1, 'not dispatched at the schedule time');
   }),
   of(
-    'dispatches on time after more than 24.8 days, the timer limit of many runtimes',
+    'a task 30 days ahead is dispatched on time, although many runtimes limit timers to 24.8 days',
     QUOTAS,
     async (world) => {
       await openQueue(world);
@@ -55,19 +55,19 @@ export const scheduleCases: readonly TasksCase[] = [
       assert.equal(world.target.received.length, 1, 'not dispatched at the schedule time');
     },
   ),
-  of('truncates the schedule time to microseconds', TASK, async (world) => {
+  of('CreateTask truncates the schedule time to microseconds', TASK, async (world) => {
     await openQueue(world);
     const { seconds: whole = '' } = later(world, 5_000) as { seconds?: string };
     const { scheduleTime } = await createTask(world, { scheduleTime: { seconds: whole, nanos: 1_999 } });
     assert.equal(scheduleTime.nanos, 1_000);
   }),
-  of('truncates the creation time to seconds', TASK, async (world) => {
+  of('CreateTask truncates the creation time to seconds', TASK, async (world) => {
     await openQueue(world);
     await world.pass(900);
     const { createTime } = await createTask(world, { scheduleTime: later(world, 5_000) });
     assert.deepEqual(createTime, { seconds: String(Math.floor(world.now() / 1_000)), nanos: 0 });
   }),
-  of('rejects a schedule time that is not a valid timestamp', TASK, async (world) => {
+  of('CreateTask rejects a schedule time that is not a valid timestamp', TASK, async (world) => {
     await openQueue(world);
     await refused(createTask(world, { scheduleTime: { seconds: '253402300800' } }), 'INVALID_ARGUMENT');
     await refused(createTask(world, { scheduleTime: { seconds: '1', nanos: -1 } }), 'INVALID_ARGUMENT');

@@ -66,18 +66,14 @@ export const taskLimitCases: readonly TasksCase[] = [
       /dispatchDeadline/,
     );
   }),
-  of(
-    'the dispatch deadline of an App Engine task is 10 minutes by default, as with automatic scaling',
-    TASK,
-    async (world) => {
-      await openQueue(world);
-      const { dispatchDeadline } = await createTask(world, {
-        scheduleTime: later(world, 1_000),
-        ...APP_ENGINE,
-      });
-      assert.equal(dispatchDeadline.seconds, '600');
-    },
-  ),
+  of('the dispatch deadline of an App Engine task is 10 minutes by default', TASK, async (world) => {
+    await openQueue(world);
+    const { dispatchDeadline } = await createTask(world, {
+      scheduleTime: later(world, 1_000),
+      ...APP_ENGINE,
+    });
+    assert.equal(dispatchDeadline.seconds, '600');
+  }),
   of('a deadline of 0 selects the default for an App Engine task', TASK, async (world) => {
     assert.equal((await withDeadline(world, seconds(0), APP_ENGINE)).dispatchDeadline.seconds, '600');
   }),
@@ -96,7 +92,7 @@ export const taskLimitCases: readonly TasksCase[] = [
       'INVALID_ARGUMENT',
     );
   }),
-  of('truncates the dispatch deadline to milliseconds', TASK, async (world) => {
+  of('CreateTask truncates the dispatch deadline to milliseconds', TASK, async (world) => {
     const { dispatchDeadline } = await withDeadline(world, { seconds: '20', nanos: 1_999_999 });
     assert.deepEqual(dispatchDeadline, { seconds: '20', nanos: 1_000_000 });
   }),
@@ -111,7 +107,7 @@ export const taskLimitCases: readonly TasksCase[] = [
     const bytes = await largestBody(world, MEASURED, (body) => ({ appEngineHttpRequest: { body } }));
     assert.ok(bytes > MEASURED - 500, `the largest body has ${bytes} bytes`);
   }),
-  of('counts headers toward the task size limit', RECORDED, async (world) => {
+  of('CreateTask counts headers toward the task size limit', RECORDED, async (world) => {
     const { url } = world.target;
     const plain = await largestBody(world, MEASURED, (body) => ({ httpRequest: { url, body } }));
     const task = (headers: object) => ({
@@ -121,37 +117,41 @@ export const taskLimitCases: readonly TasksCase[] = [
     await createTask(world, task({}));
     await refused(createTask(world, task({ 'X-Mine': 'a' })), 'INVALID_ARGUMENT', /Task size too large/);
   }),
-  // The method's reference gives this lower limit, which is available as a server setting. A program that must be safe
-  // stays below it.
+  // The CreateTask reference gives the lower limit of 100 KB, which the `maxTaskBytes` server setting can enforce. A
+  // task below 100 KB is safe under both limits.
   of('accepts a task of at most about 100 KB if maxTaskBytes is 100 KB', METHODS, async (world) => {
     const smaller = await world.other({ maxTaskBytes: 100 * 1024 });
     const { url } = smaller.target;
     const bytes = await largestBody(smaller, 100 * 1024, (body) => ({ httpRequest: { url, body } }));
     assert.ok(bytes > 100 * 1024 - 500, `the largest body has ${bytes} bytes`);
   }),
-  of('accepts a URL of 2,083 characters', HTTP_REQUEST, async (world) => {
+  of('CreateTask accepts a URL of 2,083 characters', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     const url = `${world.target.url}/`.padEnd(2_083, 'a');
     await createTask(world, { httpRequest: { url } });
   }),
-  of('rejects a URL of 2,084 characters', HTTP_REQUEST, async (world) => {
+  of('CreateTask rejects a URL of 2,084 characters', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     const url = `${world.target.url}/`.padEnd(2_084, 'a');
     await refused(createTask(world, { httpRequest: { url } }), 'INVALID_ARGUMENT', /2083/);
   }),
-  of('counts the characters of a URL after encoding', HTTP_REQUEST, async (world) => {
-    await openQueue(world);
-    const url = `${world.target.url}/${'ü'.repeat(400)}`;
-    await refused(createTask(world, { httpRequest: { url } }), 'INVALID_ARGUMENT', /2083/);
-  }),
-  of('accepts headers of just below 80 KB', HTTP_REQUEST, async (world) => {
+  of(
+    'CreateTask rejects a URL that exceeds the length limit only after percent-encoding',
+    HTTP_REQUEST,
+    async (world) => {
+      await openQueue(world);
+      const url = `${world.target.url}/${'ü'.repeat(400)}`;
+      await refused(createTask(world, { httpRequest: { url } }), 'INVALID_ARGUMENT', /2083/);
+    },
+  ),
+  of('CreateTask accepts headers of just below 80 KB', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     await createTask(world, {
       scheduleTime: later(world, 1_000),
       httpRequest: { url: world.target.url, headers: { 'X-Mine': 'a'.repeat(80 * 1024 - 7) } },
     });
   }),
-  of('rejects headers of 80 KB', HTTP_REQUEST, async (world) => {
+  of('CreateTask rejects headers of 80 KB', HTTP_REQUEST, async (world) => {
     await openQueue(world);
     const headers = { 'X-Mine': 'a'.repeat(80 * 1024 - 6) };
     await refused(

@@ -22,24 +22,28 @@ const METHODS_WITH_BODY = { http: ['POST', 'PUT', 'PATCH'], appEngine: ['POST', 
 const ofHttp = section('Creating HTTP tasks');
 
 export const httpTargetCases: readonly TasksCase[] = [
-  ofHttp('returns INVALID_ARGUMENT for an empty URL', RECORDED, async (world) => {
+  ofHttp('CreateTask returns INVALID_ARGUMENT for an empty URL', RECORDED, async (world) => {
     await refused(http(world, { url: '' }), 'INVALID_ARGUMENT', 'HttpRequest.url is required.');
   }),
-  ofHttp('returns INVALID_ARGUMENT for a URL without a scheme', RECORDED, async (world) => {
+  ofHttp('CreateTask returns INVALID_ARGUMENT for a URL without a scheme', RECORDED, async (world) => {
     const text = "HttpTarget.url must start with 'http://' or 'https://'.";
     await refused(http(world, { url: 'a.example/task' }), 'INVALID_ARGUMENT', text);
   }),
-  ofHttp('returns INVALID_ARGUMENT for a URL scheme other than http or https', RECORDED, async (world) => {
-    const text = "HttpTarget.url must start with 'http://' or 'https://'.";
-    await refused(http(world, { url: 'ftp://a.example/task' }), 'INVALID_ARGUMENT', text);
-  }),
-  ofHttp('accepts a URL with an invalid percent escape', RECORDED, async (world) => {
+  ofHttp(
+    'CreateTask returns INVALID_ARGUMENT for a URL scheme other than http or https',
+    RECORDED,
+    async (world) => {
+      const text = "HttpTarget.url must start with 'http://' or 'https://'.";
+      await refused(http(world, { url: 'ftp://a.example/task' }), 'INVALID_ARGUMENT', text);
+    },
+  ),
+  ofHttp('CreateTask accepts a URL with an invalid percent escape', RECORDED, async (world) => {
     await http(world, { url: `${world.target.url}/%zz` });
   }),
-  ofHttp('accepts an https URL', HTTP_REQUEST, async (world) => {
+  ofHttp('CreateTask accepts an https URL', HTTP_REQUEST, async (world) => {
     await http(world, { url: 'https://a.example/task' });
   }),
-  ofHttp('returns INVALID_ARGUMENT for a task without a target', TASK, async (world) => {
+  ofHttp('CreateTask returns INVALID_ARGUMENT for a task without a target', TASK, async (world) => {
     await openQueue(world);
     await refused(world.call('CreateTask', { parent: world.queue, task: {} }), 'INVALID_ARGUMENT');
   }),
@@ -63,7 +67,7 @@ export const httpTargetCases: readonly TasksCase[] = [
       },
     ),
   ),
-  ofHttp('returns INVALID_ARGUMENT for an unknown HTTP method', HTTP_REQUEST, async (world) => {
+  ofHttp('CreateTask returns INVALID_ARGUMENT for an unknown HTTP method', HTTP_REQUEST, async (world) => {
     await refused(http(world, { httpMethod: 99 }), 'INVALID_ARGUMENT');
   }),
   ofHttp('the created task has a User-Agent header and no default Content-Type', RECORDED, async (world) => {
@@ -83,38 +87,50 @@ export const httpTargetCases: readonly TasksCase[] = [
       );
     },
   ),
-  ofHttp('returns INVALID_ARGUMENT for an invalid header name or value', HTTP_REQUEST, async (world) => {
-    await refused(http(world, { headers: { 'X-Mine': 'a\r\nX-Other: b' } }), 'INVALID_ARGUMENT');
-    await refused(
-      createTask(world, { httpRequest: { url: world.target.url, headers: { 'not a name': 'a' } } }),
-      'INVALID_ARGUMENT',
-    );
-  }),
+  ofHttp(
+    'CreateTask returns INVALID_ARGUMENT for an invalid header name or value',
+    HTTP_REQUEST,
+    async (world) => {
+      await refused(http(world, { headers: { 'X-Mine': 'a\r\nX-Other: b' } }), 'INVALID_ARGUMENT');
+      await refused(
+        createTask(world, { httpRequest: { url: world.target.url, headers: { 'not a name': 'a' } } }),
+        'INVALID_ARGUMENT',
+      );
+    },
+  ),
 ];
 
 const ofAppEngine = section('Creating App Engine tasks');
 
 export const appEngineTargetCases: readonly TasksCase[] = [
-  ofAppEngine('the relative URI is / by default', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('the relative URI of an App Engine task is / by default', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await appEngine(world, {}))?.relativeUri, '/');
   }),
-  ofAppEngine('accepts a relative URI with a query', APP_ENGINE_REQUEST, async (world) => {
-    assert.equal((await appEngine(world, { relativeUri: '/a/b?c=d' }))?.relativeUri, '/a/b?c=d');
-  }),
   ofAppEngine(
-    'returns INVALID_ARGUMENT for a relative URI that does not begin with /',
+    'CreateTask accepts an App Engine relative URI with a query string',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      assert.equal((await appEngine(world, { relativeUri: '/a/b?c=d' }))?.relativeUri, '/a/b?c=d');
+    },
+  ),
+  ofAppEngine(
+    'CreateTask returns INVALID_ARGUMENT for a relative URI that does not begin with /',
     APP_ENGINE_REQUEST,
     async (world) => {
       await refused(appEngine(world, { relativeUri: 'a' }), 'INVALID_ARGUMENT', /relativeUri/);
     },
   ),
-  ofAppEngine('returns INVALID_ARGUMENT for a space in a relative URI', APP_ENGINE_REQUEST, async (world) => {
-    await refused(appEngine(world, { relativeUri: '/a b' }), 'INVALID_ARGUMENT', /relativeUri/);
-  }),
-  ofAppEngine('accepts a relative URI of 2,083 characters', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine(
+    'CreateTask returns INVALID_ARGUMENT for a space in a relative URI',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      await refused(appEngine(world, { relativeUri: '/a b' }), 'INVALID_ARGUMENT', /relativeUri/);
+    },
+  ),
+  ofAppEngine('CreateTask accepts a relative URI of 2,083 characters', APP_ENGINE_REQUEST, async (world) => {
     await appEngine(world, { relativeUri: '/'.padEnd(2_083, 'a') });
   }),
-  ofAppEngine('rejects a relative URI of 2,084 characters', APP_ENGINE_REQUEST, async (world) => {
+  ofAppEngine('CreateTask rejects a relative URI of 2,084 characters', APP_ENGINE_REQUEST, async (world) => {
     await refused(appEngine(world, { relativeUri: '/'.padEnd(2_084, 'a') }), 'INVALID_ARGUMENT', /2083/);
   }),
   ofAppEngine('the method of an App Engine task is POST by default', APP_ENGINE_REQUEST, async (world) => {
@@ -141,7 +157,7 @@ export const appEngineTargetCases: readonly TasksCase[] = [
     ),
   ),
   ofAppEngine(
-    'sets Content-Type and Content-Length if there is a body',
+    'an App Engine task with a body gets Content-Type and Content-Length headers',
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers = {} } = (await appEngine(world, { body: BODY })) ?? {};
@@ -152,7 +168,7 @@ export const appEngineTargetCases: readonly TasksCase[] = [
     },
   ),
   ofAppEngine(
-    'does not set Content-Type or Content-Length if there is no body',
+    'an App Engine task without a body gets no Content-Type or Content-Length header',
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers = {} } = (await appEngine(world, {})) ?? {};
@@ -160,20 +176,24 @@ export const appEngineTargetCases: readonly TasksCase[] = [
     },
   ),
   ofAppEngine(
-    "appends App Engine's User-Agent to the caller's in the created task",
+    "CreateTask appends App Engine's User-Agent to the caller's User-Agent header",
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers = {} } = (await appEngine(world, { headers: { 'User-Agent': 'mine' } })) ?? {};
       assert.equal(headers['User-Agent'], 'mine AppEngine-Google; (+http://code.google.com/appengine)');
     },
   ),
-  ofAppEngine('returns the host that the routing resolves to', TASK, async (world) => {
-    const request = await appEngine(world, {
-      appEngineRouting: { service: 'worker', version: 'v1', instance: '2' },
-    });
-    assert.equal(request?.appEngineRouting['host'], '2.v1.worker.demo-project.appspot.com');
-  }),
-  ofAppEngine("returns the default service's host if there is no routing", TASK, async (world) => {
+  ofAppEngine(
+    "CreateTask derives an App Engine task's host from its service, version and instance",
+    TASK,
+    async (world) => {
+      const request = await appEngine(world, {
+        appEngineRouting: { service: 'worker', version: 'v1', instance: '2' },
+      });
+      assert.equal(request?.appEngineRouting['host'], '2.v1.worker.demo-project.appspot.com');
+    },
+  ),
+  ofAppEngine("an App Engine task without routing gets the default service's host", TASK, async (world) => {
     assert.equal((await appEngine(world, {}))?.appEngineRouting['host'], 'demo-project.appspot.com');
   }),
 ];

@@ -36,12 +36,16 @@ async function dispatched(world: TasksWorld, request: object): Promise<void> {
 }
 
 export const tokenCases: readonly TasksCase[] = [
-  of('sends a signed token for the service account', HTTP_TOKEN, async (world) => {
-    await dispatched(world, { oidcToken: { serviceAccountEmail: EMAIL } });
-    const [{ email, email_verified, iss } = {}] = claims(world);
-    assert.deepEqual([email, email_verified, iss], [EMAIL, true, 'https://accounts.google.com']);
-  }),
-  of('the audience is the URL of the task by default', HTTP_REQUEST, async (world) => {
+  of(
+    'a task with an oidcToken is dispatched with a signed token for its service account',
+    HTTP_TOKEN,
+    async (world) => {
+      await dispatched(world, { oidcToken: { serviceAccountEmail: EMAIL } });
+      const [{ email, email_verified, iss } = {}] = claims(world);
+      assert.deepEqual([email, email_verified, iss], [EMAIL, true, 'https://accounts.google.com']);
+    },
+  ),
+  of("the OIDC token's audience is the task's URL by default", HTTP_REQUEST, async (world) => {
     await dispatched(world, { oidcToken: { serviceAccountEmail: EMAIL } });
     assert.equal(claims(world)[0]?.['aud'], `${world.target.url}/task?a=b`);
   }),
@@ -62,7 +66,7 @@ export const tokenCases: readonly TasksCase[] = [
     await dispatched(world, { headers: { Authorization: 'Bearer mine' } });
     assert.equal(world.target.received[0]?.headers.authorization, 'Bearer mine');
   }),
-  of('every attempt has an unexpired token', HTTP_TOKEN, async (world) => {
+  of('every attempt of a retried task carries an unexpired OIDC token', HTTP_TOKEN, async (world) => {
     await openQueue(world, {
       retryConfig: { minBackoff: { seconds: '3600' }, maxBackoff: { seconds: '3600' } },
     });

@@ -26,7 +26,7 @@ async function unchanged(world: TasksWorld, attempt: () => Promise<unknown>): Pr
 
 export const notServedCases: readonly TasksCase[] = [
   refusedHere(
-    'this server rejects a queue with a Cloud Logging config and does not create it',
+    'the embedded server rejects a queue with a Cloud Logging config and does not create it',
     QUEUE,
     async (world) => {
       try {
@@ -39,7 +39,7 @@ export const notServedCases: readonly TasksCase[] = [
     /stackdriver/,
   ),
   refusedHere(
-    "this server rejects an update of a queue's logging config and changes nothing",
+    "the embedded server rejects an update of a queue's logging config and changes nothing",
     QUEUE,
     async (world) => {
       await openQueue(world);
@@ -49,13 +49,13 @@ export const notServedCases: readonly TasksCase[] = [
     },
     /stackdriver/,
   ),
-  refusedHere('this server rejects ListLocations', METHODS, async (world) => {
+  refusedHere('the embedded server rejects ListLocations as unsupported', METHODS, async (world) => {
     for await (const _ of world.client().listLocationsAsync({ name: 'projects/demo-project' })) return;
   }),
   // Only Google can issue access tokens for its APIs, so the embedded server rejects the task instead of faking a
   // token.
   refusedHere(
-    'this server rejects a task with an OAuth token and does not store it',
+    'the embedded server rejects a task with an OAuth token and does not store it',
     HTTP_REQUEST,
     async (world) => {
       await openQueue(world);

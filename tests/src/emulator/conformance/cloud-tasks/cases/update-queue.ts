@@ -72,7 +72,7 @@ export const updateQueueCases: readonly TasksCase[] = [
     }),
   ),
   of(
-    'a mask that names a whole message resets its unset fields to their defaults',
+    'an update mask that names all of retry_config resets its omitted fields to their defaults',
     UPDATE_QUEUE,
     async (world) => {
       await openQueue(world, { ...RATES, ...RETRIES });
@@ -85,7 +85,7 @@ export const updateQueueCases: readonly TasksCase[] = [
       assert.equal(rateLimits['maxDispatchesPerSecond'], 2, 'the other part was changed as well');
     },
   ),
-  of('updates all fields if the mask is empty', UPDATE_QUEUE, async (world) => {
+  of('UpdateQueue replaces all settings if the update mask is empty', UPDATE_QUEUE, async (world) => {
     await openQueue(world, { ...RATES, ...RETRIES });
     const { retryConfig, rateLimits } = await update(world, { retryConfig: { maxAttempts: 5 } });
     assert.deepEqual(
@@ -93,7 +93,7 @@ export const updateQueueCases: readonly TasksCase[] = [
       [5, 16, 500],
     );
   }),
-  of('changes the App Engine routing override', UPDATE_QUEUE, async (world) => {
+  of('UpdateQueue changes the App Engine routing override', UPDATE_QUEUE, async (world) => {
     await openQueue(world, { ...RATES });
     const override = { service: 'worker', version: 'v2' };
     const after = await update(world, { appEngineRoutingOverride: override }, 'app_engine_routing_override');
@@ -105,15 +105,19 @@ export const updateQueueCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.deepEqual(world.routings, [override]);
   }),
-  of('changes one field of the App Engine routing override', UPDATE_QUEUE, async (world) => {
-    await openQueue(world, { appEngineRoutingOverride: { service: 'worker', version: 'v1' } });
-    const { appEngineRoutingOverride: after } = await update(
-      world,
-      { appEngineRoutingOverride: { version: 'v2' } },
-      'app_engine_routing_override.version',
-    );
-    assert.deepEqual([after?.['service'], after?.['version']], ['worker', 'v2']);
-  }),
+  of(
+    'UpdateQueue can change a single field of the App Engine routing override',
+    UPDATE_QUEUE,
+    async (world) => {
+      await openQueue(world, { appEngineRoutingOverride: { service: 'worker', version: 'v1' } });
+      const { appEngineRoutingOverride: after } = await update(
+        world,
+        { appEngineRoutingOverride: { version: 'v2' } },
+        'app_engine_routing_override.version',
+      );
+      assert.deepEqual([after?.['service'], after?.['version']], ['worker', 'v2']);
+    },
+  ),
   of(
     'an empty mask removes the App Engine routing override if the request omits it',
     UPDATE_QUEUE,
@@ -130,26 +134,30 @@ export const updateQueueCases: readonly TasksCase[] = [
     await world.pass(1_000);
     assert.deepEqual(world.routings, [{ service: 'worker' }]);
   }),
-  of('ignores the state, which only pausing and resuming change', QUEUE, async (world) => {
+  of('UpdateQueue ignores the state field, which only pausing and resuming change', QUEUE, async (world) => {
     await openQueue(world);
     assert.equal((await update(world, { state: 'PAUSED' })).state, 'RUNNING');
     assert.equal((await update(world, { state: 'PAUSED' }, 'state')).state, 'RUNNING');
   }),
-  of('ignores maxBurstSize, which the service derives from the rate', RATE_LIMITS, async (world) => {
-    await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
-    const { rateLimits } = await update(
-      world,
-      { rateLimits: { maxBurstSize: 3 } },
-      'rate_limits.max_burst_size',
-    );
-    assert.equal(rateLimits['maxBurstSize'], 100);
-  }),
+  of(
+    'UpdateQueue ignores maxBurstSize, which the service derives from the rate',
+    RATE_LIMITS,
+    async (world) => {
+      await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
+      const { rateLimits } = await update(
+        world,
+        { rateLimits: { maxBurstSize: 3 } },
+        'rate_limits.max_burst_size',
+      );
+      assert.equal(rateLimits['maxBurstSize'], 100);
+    },
+  ),
   of('changing the rate also changes maxBurstSize', RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 500 } });
     const { rateLimits } = await update(world, { rateLimits: { maxDispatchesPerSecond: 1 } }, 'rate_limits');
     assert.ok((rateLimits['maxBurstSize'] ?? 0) < 100, `still ${rateLimits['maxBurstSize']}`);
   }),
-  of('leaves a paused queue paused', UPDATE_QUEUE, async (world) => {
+  of('UpdateQueue leaves a paused queue paused', UPDATE_QUEUE, async (world) => {
     await openQueue(world);
     await world.call('PauseQueue', { name: world.queue });
     assert.equal((await update(world, { retryConfig: { maxAttempts: 2 } }, 'retry_config')).state, 'PAUSED');
@@ -184,7 +192,7 @@ export const updateQueueCases: readonly TasksCase[] = [
     await world.pass(3_600_000);
     assert.deepEqual(times(world, from), [0, 10_000]);
   }),
-  of('a new rate applies to pending tasks', RATE_LIMITS, async (world) => {
+  of("a queue's updated rate limit applies to tasks that are already pending", RATE_LIMITS, async (world) => {
     await openQueue(world, { rateLimits: { maxDispatchesPerSecond: 0.001 } });
     for (let n = 0; n < 12; n += 1) await createTask(world);
     await world.pass(1_000);

@@ -44,7 +44,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     assert.deepEqual((await c.limit(3).count().get()).data(), { count: 3 });
     assert.deepEqual((await c.offset(3).count().get()).data(), { count: 1 });
   }),
-  make('count stops at up_to', AGGREGATIONS, async (world) => {
+  make('count returns at most its up_to limit', AGGREGATIONS, async (world) => {
     await fill(world, {}, {}, {});
     const { result } = (await asked(world, { alias: 'k', count: { upTo: { value: '2' } } })) as Result;
     assert.equal(result.aggregateFields['k']?.['integerValue'], '2');
@@ -54,7 +54,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
       s: 42,
     });
   }),
-  make('sum with a double is a double', AGGREGATIONS, async (world) => {
+  make('sum returns a double if any summed value is a double', AGGREGATIONS, async (world) => {
     await fill(world, { n: 1 }, { n: 2.5 });
     const { result } = (await asked(world, { alias: 's', sum: { field: { fieldPath: 'n' } } })) as Result;
     assert.equal(result.aggregateFields['s']?.['doubleValue'], 3.5);
@@ -63,7 +63,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const c = await fill(world, { n: 1 }, { n: '5' }, { n: null }, { n: [7] }, { n: 2 });
     assert.deepEqual(await aggregated(c, { s: sum('n') }), { s: 3 });
   }),
-  make('sum and average with NaN are NaN', AGGREGATIONS, async (world) => {
+  make('sum and average return NaN if any value is NaN', AGGREGATIONS, async (world) => {
     const c = await fill(world, { n: 1 }, { n: Number.NaN });
     assert.deepEqual(await aggregated(c, { s: sum('n'), a: average('n') }), { s: Number.NaN, a: Number.NaN });
   }),
@@ -71,7 +71,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const c = await fill(world, { n: 'x' });
     assert.deepEqual(await aggregated(c, { s: sum('n'), a: average('n') }), { s: 0, a: null });
   }),
-  make('average is a double', AGGREGATE_FIELD, async (world) => {
+  make('average of integers returns a double', AGGREGATE_FIELD, async (world) => {
     assert.deepEqual(
       await aggregated(await fill(world, { n: 1 }, { n: 2 }, { n: 'x' }), { a: average('n') }),
       { a: 1.5 },
@@ -89,7 +89,7 @@ export const aggregationCases: readonly FirestoreCase[] = [
       assert.deepEqual(await aggregated(c, { k: count(), s: sum('n') }), { k: 2, s: 1 });
     },
   ),
-  make('A sum past 64 bits is a double', AGGREGATIONS, async (world) => {
+  make('A sum that overflows a 64-bit integer is returned as a double', AGGREGATIONS, async (world) => {
     const { commit, doc } = world;
     const n = int('9223372036854775807');
     await commit(...['a', 'b'].map((id) => ({ update: { name: doc(`c/${id}`), fields: { n } } })));
@@ -100,10 +100,14 @@ export const aggregationCases: readonly FirestoreCase[] = [
       JSON.stringify(result.aggregateFields['s']),
     );
   }),
-  make('A collection group is aggregated', AGGREGATIONS, async ({ db }) => {
-    for (const path of ['p/1/g/a', 'p/2/g/b', 'g/c']) await db.doc(path).set({ n: 1 });
-    assert.deepEqual((await db.collectionGroup('g').count().get()).data(), { count: 3 });
-  }),
+  make(
+    'count on a collection group includes the documents of all its collections',
+    AGGREGATIONS,
+    async ({ db }) => {
+      for (const path of ['p/1/g/a', 'p/2/g/b', 'g/c']) await db.doc(path).set({ n: 1 });
+      assert.deepEqual((await db.collectionGroup('g').count().get()).data(), { count: 3 });
+    },
+  ),
   make('Five aggregations in one query are accepted', AGGREGATIONS, async (world) => {
     const all = Array.from({ length: 5 }, (_, i) => ({ alias: `k${i}`, count: {} }));
     await accepted(asked(world, ...all), 'five aggregations');
@@ -119,14 +123,14 @@ export const aggregationCases: readonly FirestoreCase[] = [
     const twice = [1, 2].map(() => ({ alias: 'k', count: {} }));
     await refused(asked(world, ...twice), 'INVALID_ARGUMENT', 'two aliases k');
   }),
-  make('An up_to of 0 returns INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
+  make('A count with an up_to limit of 0 returns INVALID_ARGUMENT', AGGREGATIONS, async (world) => {
     await refused(
       asked(world, { alias: 'k', count: { upTo: { value: '0' } } }),
       'INVALID_ARGUMENT',
       'up_to 0',
     );
   }),
-  make('The default aliases are field_1 and field_2', AGGREGATIONS, async (world) => {
+  make('Aggregations without an alias are named field_1, field_2 and so on', AGGREGATIONS, async (world) => {
     await fill(world, { n: 1 });
     const { result } = (await asked(world, { count: {} }, { sum: { field: { fieldPath: 'n' } } })) as Result;
     assert.deepEqual(Object.keys(result.aggregateFields).sort(), ['field_1', 'field_2']);

@@ -34,7 +34,7 @@ export const collectionCases: readonly FirestoreCase[] = [
       assert.equal(answers.filter(({ document }) => document).length, 3);
     },
   ),
-  make('A negative offset returns INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
+  make('A query with a negative offset returns INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
     const structuredQuery = { from: [{ collectionId: 'c' }], offset: -1 };
     await refused(
       call('RunQuery', { parent: `${database}/documents`, structuredQuery }),
@@ -42,7 +42,7 @@ export const collectionCases: readonly FirestoreCase[] = [
       'offset -1',
     );
   }),
-  make('A negative limit returns INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
+  make('A query with a negative limit returns INVALID_ARGUMENT', QUERY, async ({ call, database }) => {
     const structuredQuery = { from: [{ collectionId: 'c' }], limit: { value: -1 } };
     await refused(
       call('RunQuery', { parent: `${database}/documents`, structuredQuery }),

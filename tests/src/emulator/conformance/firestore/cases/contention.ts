@@ -45,14 +45,18 @@ async function contended(clients: readonly Firestore[], each: number): Promise<v
 }
 
 export const contentionCases: readonly FirestoreCase[] = [
-  make('5 clients × 10 transactions on one counter all succeed', TRANSACTIONS, async ({ client }) => {
-    await contended(
-      times(5, () => client()),
-      10,
-    );
-  }),
   make(
-    '20 clients × 20 transactions on one counter all succeed with the default 5 attempts',
+    '5 concurrent clients each commit 10 transactions on one counter without a failure',
+    TRANSACTIONS,
+    async ({ client }) => {
+      await contended(
+        times(5, () => client()),
+        10,
+      );
+    },
+  ),
+  make(
+    '20 concurrent clients each commit 20 transactions on one counter within the default 5 attempts',
     TRANSACTIONS,
     async ({ client }) => {
       await contended(
@@ -61,28 +65,36 @@ export const contentionCases: readonly FirestoreCase[] = [
       );
     },
   ),
-  make('20 × 20 transactions of one client on one counter all succeed', TRANSACTIONS, async ({ db }) => {
-    await contended(
-      times(20, () => db),
-      20,
-    );
-  }),
-  make('20 × 20 transactions on 20 counters all succeed', TRANSACTIONS, async ({ db }) => {
-    const twenty = async (counter: number, stopped: Stopped): Promise<void> => {
-      for (let i = 0; i < 20; i += 1) {
-        await db.runTransaction(
-          unless(stopped, async (transaction) => {
-            const found = await transaction.get(db.doc(`c/${counter}`));
-            transaction.set(found.ref, { n: (found.get('n') ?? 0) + 1 });
-          }),
-        );
-      }
-    };
-    await within((stopped) => atOnce(20, (counter) => twenty(counter, stopped)), '400 transactions');
-    assert.ok((await db.collection('c').get()).docs.every((found) => found.get('n') === 20));
-  }),
   make(
-    'Single-attempt transactions either commit or return ABORTED, and the counter matches the commits',
+    '20 concurrent loops on one client each commit 20 transactions on one counter without a failure',
+    TRANSACTIONS,
+    async ({ db }) => {
+      await contended(
+        times(20, () => db),
+        20,
+      );
+    },
+  ),
+  make(
+    '20 concurrent loops each commit 20 transactions on separate counters without a failure',
+    TRANSACTIONS,
+    async ({ db }) => {
+      const twenty = async (counter: number, stopped: Stopped): Promise<void> => {
+        for (let i = 0; i < 20; i += 1) {
+          await db.runTransaction(
+            unless(stopped, async (transaction) => {
+              const found = await transaction.get(db.doc(`c/${counter}`));
+              transaction.set(found.ref, { n: (found.get('n') ?? 0) + 1 });
+            }),
+          );
+        }
+      };
+      await within((stopped) => atOnce(20, (counter) => twenty(counter, stopped)), '400 transactions');
+      assert.ok((await db.collection('c').get()).docs.every((found) => found.get('n') === 20));
+    },
+  ),
+  make(
+    'Contending transactions without retries either commit their increment or return ABORTED',
     CONTENTION,
     async ({ db }) => {
       let done = 0;

@@ -69,13 +69,20 @@ export const cursorCases: readonly FirestoreCase[] = [
       `the read time is ${readTime.toDate().toISOString()}`,
     );
   }),
-  make('The results that an offset skipped are counted', QUERY, async (world) => {
-    await five(world);
-    const structuredQuery = { from: [{ collectionId: 'c' }], offset: 3 };
-    const answers = await world.call('RunQuery', { parent: `${world.database}/documents`, structuredQuery });
-    const skipped = answers.reduce((sum, { skippedResults }) => sum + Number(skippedResults ?? 0), 0);
-    assert.equal(skipped, 3);
-  }),
+  make(
+    'RunQuery reports the number of documents that an offset skipped in skippedResults',
+    QUERY,
+    async (world) => {
+      await five(world);
+      const structuredQuery = { from: [{ collectionId: 'c' }], offset: 3 };
+      const answers = await world.call('RunQuery', {
+        parent: `${world.database}/documents`,
+        structuredQuery,
+      });
+      const skipped = answers.reduce((sum, { skippedResults }) => sum + Number(skippedResults ?? 0), 0);
+      assert.equal(skipped, 3);
+    },
+  ),
   make(
     'A cursor with more values than orderBy clauses returns INVALID_ARGUMENT',
     QUERY,

@@ -13,7 +13,7 @@ const pipeline = ({ database: name }: FirestoreWorld): object => ({
 });
 
 export const databaseCases: readonly FirestoreCase[] = [
-  database('Databases of one project are separate', QUOTAS, async ({ db, client }) => {
+  database('Two databases in one project do not share documents', QUOTAS, async ({ db, client }) => {
     const other = client({ databaseId: 'other' });
     await db.doc('c/a').set({ n: 1 });
     await other.doc('c/a').set({ n: 2 });
@@ -21,22 +21,30 @@ export const databaseCases: readonly FirestoreCase[] = [
     await other.doc('c/b').set({});
     assert.equal((await db.collection('c').get()).size, 1);
   }),
-  database('A transaction locks in its own database only', QUOTAS, async ({ db, client }) => {
-    const other = client({ databaseId: 'other' });
-    await db.runTransaction(async (transaction) => {
-      await transaction.get(db.doc('c/a'));
-      await accepted(other.doc('c/a').set({ n: 1 }), 'a write in the other database');
-      transaction.set(db.doc('c/a'), { n: 2 });
-    });
-    assert.equal((await other.doc('c/a').get()).get('n'), 1);
-  }),
-  database('Projects are separate', QUOTAS, async ({ db, client, project }) => {
-    const other = client({ projectId: `${project}-other` });
-    await db.doc('c/a').set({ n: 1 });
-    assert.equal((await other.doc('c/a').get()).exists, false);
-  }),
+  database(
+    'A transaction does not lock the same document path in another database',
+    QUOTAS,
+    async ({ db, client }) => {
+      const other = client({ databaseId: 'other' });
+      await db.runTransaction(async (transaction) => {
+        await transaction.get(db.doc('c/a'));
+        await accepted(other.doc('c/a').set({ n: 1 }), 'a write in the other database');
+        transaction.set(db.doc('c/a'), { n: 2 });
+      });
+      assert.equal((await other.doc('c/a').get()).get('n'), 1);
+    },
+  ),
+  database(
+    'A document written in one project is not visible in another project',
+    QUOTAS,
+    async ({ db, client, project }) => {
+      const other = client({ projectId: `${project}-other` });
+      await db.doc('c/a').set({ n: 1 });
+      assert.equal((await other.doc('c/a').get()).exists, false);
+    },
+  ),
   refusedHere(
-    'This server rejects the Write stream, which web and mobile clients use',
+    'The embedded server rejects the Write stream, which web and mobile clients use',
     METHODS,
     'Write',
     ({ call, database: name }) => call('Write', { database: name }),
@@ -50,7 +58,7 @@ export const databaseCases: readonly FirestoreCase[] = [
   ),
   {
     ...refusedHere(
-      'This server rejects ExecutePipeline, an Enterprise edition method',
+      'The embedded server rejects ExecutePipeline, an Enterprise edition method',
       PIPELINES,
       'ExecutePipeline',
       (world) => world.call('ExecutePipeline', pipeline(world)),

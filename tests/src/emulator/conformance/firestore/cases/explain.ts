@@ -25,14 +25,20 @@ export const explainCases: readonly FirestoreCase[] = [
     assert.equal(Number(metrics.executionStats?.resultsReturned), 2);
     assert.equal(Number(metrics.executionStats?.readOperations), 2);
   }),
-  explain('explain lists each index of a merged query', EXPLAIN, async ({ db }) => {
-    const { metrics } = await accepted(
-      db.collection('c').where('a', '==', 1).where('b', '==', 1).explain(),
-      'explain',
-    );
-    const used = metrics.planSummary.indexesUsed.map((index) => (index as { properties: string }).properties);
-    assert.deepEqual(used.sort(), ['(a ASC, __name__ ASC)', '(b ASC, __name__ ASC)']);
-  }),
+  explain(
+    'explain lists both single-field indexes for a query with two equality filters',
+    EXPLAIN,
+    async ({ db }) => {
+      const { metrics } = await accepted(
+        db.collection('c').where('a', '==', 1).where('b', '==', 1).explain(),
+        'explain',
+      );
+      const used = metrics.planSummary.indexesUsed.map(
+        (index) => (index as { properties: string }).properties,
+      );
+      assert.deepEqual(used.sort(), ['(a ASC, __name__ ASC)', '(b ASC, __name__ ASC)']);
+    },
+  ),
   explain('explain with analyze works for an aggregation query', EXPLAIN, async ({ db }) => {
     for (const n of [1, 2, 3]) await db.doc(`c/${n}`).set({ n });
     const counted = db.collection('c').where('n', '>', 1).count();

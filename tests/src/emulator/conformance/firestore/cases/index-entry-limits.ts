@@ -30,7 +30,7 @@ export const indexEntryLimitCases: readonly FirestoreCase[] = [
     await refused(write(world, 'c/a', of(20_000)), 'INVALID_ARGUMENT', 'a map of 20,000 numbers');
   }),
   entries(
-    'The error for too many index entries has the message that users report',
+    'A write over the index entry limit fails with "too many index entries for entity"',
     REPORTED,
     async (world) => {
       const { details = '' } = await refused(
@@ -41,9 +41,13 @@ export const indexEntryLimitCases: readonly FirestoreCase[] = [
       assert.match(details, /too many index entries for entity/);
     },
   ),
-  entries('A string of more than 1,500 bytes is truncated in its index entries', QUOTAS, async (world) => {
-    await accepted(write(world, 'c/a', { f: text('x'.repeat(100_000)) }), 'a string of 100,000 bytes');
-  }),
+  entries(
+    'A 100,000-byte string is accepted, because its index entries are truncated to 1,500 bytes',
+    QUOTAS,
+    async (world) => {
+      await accepted(write(world, 'c/a', { f: text('x'.repeat(100_000)) }), 'a string of 100,000 bytes');
+    },
+  ),
   ...limit(
     entries,
     'An index entry',

@@ -70,15 +70,19 @@ export const indexCases: readonly FirestoreCase[] = [
       );
     },
   ),
-  make('A count with filters needs the index of its query', AGGREGATIONS, async ({ unindexed }) => {
-    const c = (await unindexed()).collection('c');
-    await accepted(c.where('a', '==', 1).count().get(), 'a count with an equality');
-    await refused(
-      c.where('a', '==', 1).where('b', '>', 1).count().get(),
-      'FAILED_PRECONDITION',
-      'a count that needs one',
-    );
-  }),
+  make(
+    'A filtered count returns FAILED_PRECONDITION if its query needs a missing composite index',
+    AGGREGATIONS,
+    async ({ unindexed }) => {
+      const c = (await unindexed()).collection('c');
+      await accepted(c.where('a', '==', 1).count().get(), 'a count with an equality');
+      await refused(
+        c.where('a', '==', 1).where('b', '>', 1).count().get(),
+        'FAILED_PRECONDITION',
+        'a count that needs one',
+      );
+    },
+  ),
   make(
     'A query without its index also returns FAILED_PRECONDITION in a transaction',
     INDEXES,

@@ -25,7 +25,7 @@ const add = (stream: Listening, database: string, collectionId: string, more: ob
 
 export const listenStreamCases: readonly FirestoreCase[] = [
   make(
-    'A new target receives ADD, its documents, CURRENT and then a resume token',
+    'A new Listen target receives ADD, its documents, CURRENT and then a resume token',
     LISTEN_CHANGES,
     async ({ db, listen, database }) => {
       await db.doc('c/a').set({});
@@ -45,7 +45,7 @@ export const listenStreamCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A removed target receives REMOVE and no further changes',
+    'A removed Listen target receives REMOVE and no further changes',
     LISTEN_CHANGES,
     async ({ db, listen, database }) => {
       const stream = listen();
@@ -61,7 +61,7 @@ export const listenStreamCases: readonly FirestoreCase[] = [
     },
   ),
   make(
-    'A target with once set is removed when it is current',
+    'A Listen target with once: true receives REMOVE right after CURRENT',
     LISTEN_CHANGES,
     async ({ listen, database }) => {
       const stream = listen();

@@ -5,7 +5,7 @@ import { type FirestoreCase, ids, of } from '../expect.ts';
 import { LISTEN } from '../sources.ts';
 
 const make = of('Listening');
-/** Counted in poll intervals, so that time in which the process gets no CPU does not count. */
+/** The maximum wait for a snapshot. It is counted in poll intervals, so time without CPU does not count. */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 200;
 

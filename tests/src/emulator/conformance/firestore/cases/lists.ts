@@ -86,14 +86,22 @@ export const listCases: readonly FirestoreCase[] = [
       assert.equal(names(await listed(world, {})), 'a');
     },
   ),
-  make("The client's listDocuments includes missing documents", METHODS, async (world) => {
-    await fill(world, 'c/a', 'c/m/s/1');
-    const all = await world.db.collection('c').listDocuments();
-    assert.equal(all.map(({ id }) => id).join(), 'a,m');
-  }),
-  make('show_missing with order_by returns INVALID_ARGUMENT', METHODS, async (world) => {
-    await refused(listed(world, { showMissing: true, orderBy: 'n' }), 'INVALID_ARGUMENT', 'both');
-  }),
+  make(
+    "The client's listDocuments includes nonexistent documents that have subcollections",
+    METHODS,
+    async (world) => {
+      await fill(world, 'c/a', 'c/m/s/1');
+      const all = await world.db.collection('c').listDocuments();
+      assert.equal(all.map(({ id }) => id).join(), 'a,m');
+    },
+  ),
+  make(
+    'ListDocuments with both show_missing and order_by returns INVALID_ARGUMENT',
+    METHODS,
+    async (world) => {
+      await refused(listed(world, { showMissing: true, orderBy: 'n' }), 'INVALID_ARGUMENT', 'both');
+    },
+  ),
   make('ListDocuments with a malformed page token returns INVALID_ARGUMENT', METHODS, async (world) => {
     await refused(listed(world, { pageToken: 'nonsense' }), 'INVALID_ARGUMENT', 'the token');
   }),

@@ -50,15 +50,19 @@ export const lockCases: readonly FirestoreCase[] = [
       await accepted(create, 'the create');
     },
   ),
-  make('Reads outside of transactions do not wait', CONTENTION, async (world) => {
-    await world.db.doc('c/a').set({ n: 1 });
-    const transaction = await begin(world);
-    await read(world, transaction, 'c/a');
-    const seen = world.db.doc('c/a').get();
-    assert.equal(await settles(seen, HELD_MS), true, 'the read waited');
-    assert.equal((await seen).get('n'), 1);
-    await rollback(world, transaction);
-  }),
+  make(
+    "A read outside a transaction does not wait for an open transaction's lock",
+    CONTENTION,
+    async (world) => {
+      await world.db.doc('c/a').set({ n: 1 });
+      const transaction = await begin(world);
+      await read(world, transaction, 'c/a');
+      const seen = world.db.doc('c/a').get();
+      assert.equal(await settles(seen, HELD_MS), true, 'the read waited');
+      assert.equal((await seen).get('n'), 1);
+      await rollback(world, transaction);
+    },
+  ),
   make('A non-transactional read inside a transaction callback does not wait', CONTENTION, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     const seen = db.runTransaction(async (transaction) => {

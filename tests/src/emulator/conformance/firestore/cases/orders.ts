@@ -108,12 +108,19 @@ export const orderCases: readonly FirestoreCase[] = [
   make('Without orderBy, documents sort by name', QUERY, async (world) => {
     await found(await fill(world, { b: {}, a: {}, B: {}, '10': {}, '9': {} }), '10,9,B,a,b');
   }),
-  make('Ties are broken by name', QUERY, async (world) => {
+  make('Documents with equal orderBy values sort by document name', QUERY, async (world) => {
     await found((await fill(world, { b: { n: 1 }, a: { n: 1 }, c: { n: 0 } })).orderBy('n'), 'c,a,b');
   }),
-  make('Ties of a descending order are broken by name, descending', QUERY, async (world) => {
-    await found((await fill(world, { b: { n: 1 }, a: { n: 1 }, c: { n: 0 } })).orderBy('n', 'desc'), 'b,a,c');
-  }),
+  make(
+    'In a descending orderBy, documents with equal values sort by name in descending order',
+    QUERY,
+    async (world) => {
+      await found(
+        (await fill(world, { b: { n: 1 }, a: { n: 1 }, c: { n: 0 } })).orderBy('n', 'desc'),
+        'b,a,c',
+      );
+    },
+  ),
   make('Several orderBy clauses each apply their own direction', QUERY, async (world) => {
     const c = await fill(world, {
       a: { n: 1, k: 1 },
@@ -126,11 +133,11 @@ export const orderCases: readonly FirestoreCase[] = [
   make('orderBy excludes documents that lack the field', QUERY, async (world) => {
     await found((await fill(world, { a: { n: 1 }, b: {}, c: { n: null } })).orderBy('n'), 'c,a');
   }),
-  make('A range filter implies an order by its field', QUERY, async (world) => {
+  make('A query with a range filter and no orderBy sorts by the filtered field', QUERY, async (world) => {
     await found((await fill(world, { a: { n: 3 }, b: { n: 2 }, c: { n: 1 } })).where('n', '>', 0), 'c,b,a');
   }),
   make(
-    'Range filters on several fields imply an order by those fields, alphabetically',
+    'Without orderBy, a query sorts by its range-filtered fields, taken in alphabetical order',
     RANGES,
     async (world) => {
       const c = await fill(world, { a: { n: 1, k: 3 }, b: { n: 2, k: 2 }, c: { n: 3, k: 1 } });

@@ -39,16 +39,20 @@ export const transactionCases: readonly FirestoreCase[] = [
     await refused(failing, 'NOT_FOUND', 'an update of a missing document');
     assert.equal((await db.collection('c').get()).size, 0);
   }),
-  make('A transaction begins with its first read', METHODS, async (world) => {
-    const { call, database, doc } = world;
-    const request = { database, documents: [doc('c/a')], newTransaction: { readWrite: {} } };
-    const answers = (await call('BatchGetDocuments', request)) as unknown as readonly Readonly<{
-      transaction: Buffer;
-    }>[];
-    const transaction = answers.map((answer) => answer.transaction).find((id) => id?.length > 0);
-    assert.ok(transaction, 'no answer had the transaction');
-    await accepted(commit(world, transaction, setting(world, 'c/a', 1)), 'its commit');
-  }),
+  make(
+    'A read with newTransaction begins a transaction that can then be committed',
+    METHODS,
+    async (world) => {
+      const { call, database, doc } = world;
+      const request = { database, documents: [doc('c/a')], newTransaction: { readWrite: {} } };
+      const answers = (await call('BatchGetDocuments', request)) as unknown as readonly Readonly<{
+        transaction: Buffer;
+      }>[];
+      const transaction = answers.map((answer) => answer.transaction).find((id) => id?.length > 0);
+      assert.ok(transaction, 'no answer had the transaction');
+      await accepted(commit(world, transaction, setting(world, 'c/a', 1)), 'its commit');
+    },
+  ),
   make('A query in a transaction returns committed documents', TRANSACTIONS, async ({ db }) => {
     await db.doc('c/a').set({ n: 1 });
     const size = await db.runTransaction(async (transaction) => {

@@ -112,7 +112,7 @@ export const writeCases: readonly FirestoreCase[] = [
     const again = await db.doc('c/a').set({ a: 1 });
     assert.ok(again.writeTime.isEqual(writeTime), 'the update time changed');
   }),
-  make('The update time of a delete is not set', COMMIT, async ({ commit, doc }) => {
+  make('The write result of a delete has no update time', COMMIT, async ({ commit, doc }) => {
     const { writeResults } = await commit({ delete: doc('c/a') });
     assert.equal(writeResults[0]?.updateTime ?? null, null);
   }),

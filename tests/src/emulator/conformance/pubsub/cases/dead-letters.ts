@@ -132,19 +132,23 @@ export const deadLetters: readonly PubsubCase[] = [
     await world.pass(10_500);
     same(await world.pull(DEAD), []);
   }),
-  make("Delivery attempts follow the retry policy's backoff", DEAD_LETTERS, async (world) => {
-    const backoff = { seconds: '2', nanos: 0 };
-    await prepare(world, { retryPolicy: { minimumBackoff: backoff, maximumBackoff: backoff } });
-    await world.publish('orders', 'a');
-    for (let round = 1; round <= 4; round += 1) {
+  make(
+    "Each redelivery before dead-lettering waits for the retry policy's backoff",
+    DEAD_LETTERS,
+    async (world) => {
+      const backoff = { seconds: '2', nanos: 0 };
+      await prepare(world, { retryPolicy: { minimumBackoff: backoff, maximumBackoff: backoff } });
+      await world.publish('orders', 'a');
+      for (let round = 1; round <= 4; round += 1) {
+        await world.nack(SUB, ...(await world.receive(SUB, 1)));
+        await world.pass(1_200);
+        same(texts(await world.pull(SUB)), '', `delivery ${round + 1} came after 1.2 s of 2 s`);
+        await world.pass(1_300);
+      }
       await world.nack(SUB, ...(await world.receive(SUB, 1)));
-      await world.pass(1_200);
-      same(texts(await world.pull(SUB)), '', `delivery ${round + 1} came after 1.2 s of 2 s`);
-      await world.pass(1_300);
-    }
-    await world.nack(SUB, ...(await world.receive(SUB, 1)));
-    same(text(await dead(world)), 'a');
-  }),
+      same(text(await dead(world)), 'a');
+    },
+  ),
   make(
     'The next message of an ordering key is delivered after the previous message is dead-lettered',
     ORDERING,

@@ -64,13 +64,17 @@ export const deadlines: readonly PubsubCase[] = [
     await world.pass(1_500);
     await back(world, 'after 2.5 s');
   }),
-  deadline('ModifyAckDeadline does not change the subscription', PROTO, async (world) => {
-    await world.modify(SUB, 600, await one(world));
-    const { ackDeadlineSeconds } = await world.call('GetSubscription', {
-      subscription: world.subscription(SUB),
-    });
-    same(ackDeadlineSeconds, 10);
-  }),
+  deadline(
+    "ModifyAckDeadline does not change the subscription's ackDeadlineSeconds",
+    PROTO,
+    async (world) => {
+      await world.modify(SUB, 600, await one(world));
+      const { ackDeadlineSeconds } = await world.call('GetSubscription', {
+        subscription: world.subscription(SUB),
+      });
+      same(ackDeadlineSeconds, 10);
+    },
+  ),
   deadline(
     'ModifyAckDeadline can extend the deadline to 10 minutes',
     PROTO,
@@ -102,7 +106,7 @@ export const deadlines: readonly PubsubCase[] = [
       await back(world, '4 s after the deadline');
     },
   ),
-  retry('The backoff grows exponentially', PROTO, async (world) => {
+  retry('The redelivery backoff doubles with each nack of a message', PROTO, async (world) => {
     let got = await one(world, policy(2, 60));
     for (const least of [2, 4, 8]) {
       await world.nack(SUB, got);
@@ -112,7 +116,7 @@ export const deadlines: readonly PubsubCase[] = [
       got = await back(world, `after ${least} s`);
     }
   }),
-  retry('The backoff stops growing at the maximum', PROTO, async (world) => {
+  retry("The redelivery backoff stops growing at the retry policy's maximumBackoff", PROTO, async (world) => {
     let got = await one(world, policy(1, 2));
     for (const least of [1, 2, 2, 2]) {
       await world.nack(SUB, got);
@@ -136,14 +140,18 @@ export const deadlines: readonly PubsubCase[] = [
       await back(world, 'after 10.3 s');
     },
   ),
-  retry('Removing the retry policy removes the backoff', PROTO, async (world) => {
-    let got = await one(world, policy(60, 60));
-    const subscription = { name: world.subscription(SUB), retryPolicy: null };
-    await world.call('UpdateSubscription', { subscription, updateMask: { paths: ['retry_policy'] } });
-    await world.nack(SUB, got);
-    got = await back(world, 'at once');
-    same(texts([got]), 'a');
-  }),
+  retry(
+    'After the retry policy is removed, a nacked message is redelivered immediately',
+    PROTO,
+    async (world) => {
+      let got = await one(world, policy(60, 60));
+      const subscription = { name: world.subscription(SUB), retryPolicy: null };
+      await world.call('UpdateSubscription', { subscription, updateMask: { paths: ['retry_policy'] } });
+      await world.nack(SUB, got);
+      got = await back(world, 'at once');
+      same(texts([got]), 'a');
+    },
+  ),
 
   keep(
     'A message is retained for 7 days by default',
@@ -181,7 +189,7 @@ export const deadlines: readonly PubsubCase[] = [
     'waits ten minutes',
   ),
   keep(
-    'A message is still delivered if the topic retains it longer than the subscription',
+    "A message outlives its subscription's retention if the topic's retention is longer",
     PROTO,
     async (world) => {
       await world.call('CreateTopic', {

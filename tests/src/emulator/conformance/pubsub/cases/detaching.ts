@@ -49,7 +49,7 @@ export const detaching: readonly PubsubCase[] = [
     await world.publish('orders', 'a');
     await never(() => got.length > 0, 'a message was pushed');
   }),
-  make('The real client can detach a subscription', PROTO, async (world) => {
+  make("Google's client can detach a subscription", PROTO, async (world) => {
     await world.create('orders', SUB);
     await accepted(world.pubsub.detachSubscription(SUB), 'DetachSubscription');
     same(await world.pubsub.subscription(SUB).detached(), [true]);

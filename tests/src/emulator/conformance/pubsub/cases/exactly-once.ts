@@ -31,7 +31,7 @@ async function named(answer: Promise<unknown>, ackId: string): Promise<void> {
 
 export const exactlyOnce: readonly PubsubCase[] = [
   make(
-    "The real client's ackWithResponse returns SUCCESS, or INVALID for a used ack ID",
+    "ackWithResponse in Google's client returns SUCCESS, or INVALID for an already used ack ID",
     EXACTLY_ONCE,
     async (world) => {
       await world.create('orders', SUB, { enableExactlyOnceDelivery: true });

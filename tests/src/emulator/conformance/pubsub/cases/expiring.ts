@@ -79,11 +79,15 @@ export const expiring: readonly PubsubCase[] = [
     },
     'waits ten years',
   ),
-  make('A TTL below the message retention returns INVALID_ARGUMENT', EXPIRATION, async (world) => {
-    await world.pubsub.createTopic('orders');
-    const options = { ...ONE_DAY, messageRetentionDuration: seconds(2 * DAY_S) };
-    await refused(world.create('orders', SUB, options), 'INVALID_ARGUMENT', '1 day, with 2 of retention');
-  }),
+  make(
+    'A subscription TTL shorter than its message retention returns INVALID_ARGUMENT',
+    EXPIRATION,
+    async (world) => {
+      await world.pubsub.createTopic('orders');
+      const options = { ...ONE_DAY, messageRetentionDuration: seconds(2 * DAY_S) };
+      await refused(world.create('orders', SUB, options), 'INVALID_ARGUMENT', '1 day, with 2 of retention');
+    },
+  ),
   kept('A pull', async (world) => ({ use: () => world.pull(SUB) })),
   kept('A change of its properties', async (world) => ({
     use: () =>

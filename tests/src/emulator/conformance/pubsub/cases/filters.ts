@@ -103,10 +103,18 @@ export const filters: readonly PubsubCase[] = [
     const found = await world.call('GetSubscription', { subscription: world.subscription(SUB) });
     same(found['filter'], filter);
   }),
-  make('A filtered-out message does not block its ordering key', FILTERS, async (world) => {
-    await world.create('orders', SUB, { filter: 'attributes:wanted', enableMessageOrdering: true });
-    await world.publish('orders', { data: Buffer.from('no'), orderingKey: 'k' });
-    await world.publish('orders', { data: Buffer.from('yes'), orderingKey: 'k', attributes: { wanted: '' } });
-    same((await world.receive(SUB, 1)).map(text), ['yes']);
-  }),
+  make(
+    'A filtered-out message does not block later messages with the same ordering key',
+    FILTERS,
+    async (world) => {
+      await world.create('orders', SUB, { filter: 'attributes:wanted', enableMessageOrdering: true });
+      await world.publish('orders', { data: Buffer.from('no'), orderingKey: 'k' });
+      await world.publish('orders', {
+        data: Buffer.from('yes'),
+        orderingKey: 'k',
+        attributes: { wanted: '' },
+      });
+      same((await world.receive(SUB, 1)).map(text), ['yes']);
+    },
+  ),
 ];

@@ -89,11 +89,15 @@ export const limits: readonly PubsubCase[] = [
     const found = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
     same(found['expirationPolicy'], { ttl: null });
   }),
-  make('A retry policy defaults to 10 s and 600 s', PROTO, async (world) => {
-    await world.create('orders', 'orders-sub', { retryPolicy: {} });
-    const found = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
-    same(found['retryPolicy'], { minimumBackoff: seconds(10), maximumBackoff: seconds(600) });
-  }),
+  make(
+    'An empty retry policy defaults to a minimum backoff of 10 s and a maximum of 600 s',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'orders-sub', { retryPolicy: {} });
+      const found = await world.call('GetSubscription', { subscription: world.subscription('orders-sub') });
+      same(found['retryPolicy'], { minimumBackoff: seconds(10), maximumBackoff: seconds(600) });
+    },
+  ),
   make('A dead-letter policy defaults to 5 attempts', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     await world.create('orders', 'orders-sub', attempts(0)(world));

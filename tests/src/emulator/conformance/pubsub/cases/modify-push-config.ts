@@ -29,13 +29,17 @@ export const pushTurning: readonly PubsubCase[] = [
     same(texts(await world.receive(SUB, 1)), 'a');
     same(got.length, 0);
   }),
-  turning('The real client modifies the push config', PROTO, async (world) => {
-    await world.create('orders', SUB);
-    const { url, got } = await world.endpoint();
-    await world.pubsub.subscription(SUB).modifyPushConfig({ pushEndpoint: url });
-    await world.publish('orders', 'a');
-    await until(() => got.length > 0, 'pushed', 8_000);
-  }),
+  turning(
+    "modifyPushConfig in Google's client switches a pull subscription to push",
+    PROTO,
+    async (world) => {
+      await world.create('orders', SUB);
+      const { url, got } = await world.endpoint();
+      await world.pubsub.subscription(SUB).modifyPushConfig({ pushEndpoint: url });
+      await world.publish('orders', 'a');
+      await until(() => got.length > 0, 'pushed', 8_000);
+    },
+  ),
   turning('ModifyPushConfig of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) => {
     const request = { subscription: world.subscription('missing'), pushConfig: {} };
     return refused(world.call('ModifyPushConfig', request), 'NOT_FOUND', 'ModifyPushConfig');

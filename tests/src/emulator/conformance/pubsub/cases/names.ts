@@ -64,9 +64,13 @@ export const names: readonly PubsubCase[] = [
       ),
     ),
   ]),
-  named('A name without its project and kind returns INVALID_ARGUMENT', NAMES, async (world) => {
-    await refused(world.call('CreateTopic', { name: 'orders' }), 'INVALID_ARGUMENT', 'the name orders');
-  }),
+  named(
+    'CreateTopic with a bare ID instead of a full resource name returns INVALID_ARGUMENT',
+    NAMES,
+    async (world) => {
+      await refused(world.call('CreateTopic', { name: 'orders' }), 'INVALID_ARGUMENT', 'the name orders');
+    },
+  ),
   named('CreateSubscription generates a name if none is given', PROTO, async (world) => {
     await world.pubsub.createTopic('orders');
     const { name } = await accepted(
@@ -89,7 +93,7 @@ export const names: readonly PubsubCase[] = [
     ),
   ),
   labelled(
-    '64 labels, keys and values of 63 characters and empty values are accepted',
+    'CreateTopic accepts the maximum of 64 labels with keys and values of up to 63 characters',
     LABELS,
     async (world) => {
       const labels = Object.fromEntries(
@@ -106,14 +110,18 @@ export const names: readonly PubsubCase[] = [
     const labels = { größe: '日本' };
     await accepted(world.call('CreateTopic', { name: world.topic('orders'), labels }), 'größe: 日本');
   }),
-  labelled('Subscriptions have labels', PROTO, async (world) => {
-    await world.create('orders', 'orders-sub', { labels: { team: 'blue' } });
-    const { labels } = await world.call('GetSubscription', {
-      subscription: world.subscription('orders-sub'),
-    });
-    same(labels, { team: 'blue' });
-  }),
-  labelled('Snapshots have labels, which UpdateSnapshot changes', PROTO, async (world) => {
+  labelled(
+    'GetSubscription returns the labels that the subscription was created with',
+    PROTO,
+    async (world) => {
+      await world.create('orders', 'orders-sub', { labels: { team: 'blue' } });
+      const { labels } = await world.call('GetSubscription', {
+        subscription: world.subscription('orders-sub'),
+      });
+      same(labels, { team: 'blue' });
+    },
+  ),
+  labelled("UpdateSnapshot changes a snapshot's labels", PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     const [name, subscription] = [world.snapshot('orders-snap'), world.subscription('orders-sub')];
     await world.call('CreateSnapshot', { name, subscription, labels: { team: 'blue' } });

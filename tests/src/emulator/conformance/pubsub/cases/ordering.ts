@@ -40,13 +40,20 @@ export const ordering: readonly PubsubCase[] = [
     await publishAll(world, ORDERED, 'a1', 'a2', 'a3', 'a4', 'a5');
     same(await drain(world, 5), 'a1,a2,a3,a4,a5');
   }),
-  make('The messages of one request keep their order', ORDERING, async (world) => {
-    await world.create('orders', SUB, ORDERED);
-    const contents = Array.from({ length: 20 }, (_, index) => `a${index}`);
-    await world.publish('orders', ...contents.map((each) => ({ data: Buffer.from(each), orderingKey: 'a' })));
-    same(await drain(world, 20), contents.join());
-  }),
-  make('The real client gets the messages of each key in order', ORDERING, async (world) => {
+  make(
+    'Messages with one ordering key in a single Publish request are delivered in order',
+    ORDERING,
+    async (world) => {
+      await world.create('orders', SUB, ORDERED);
+      const contents = Array.from({ length: 20 }, (_, index) => `a${index}`);
+      await world.publish(
+        'orders',
+        ...contents.map((each) => ({ data: Buffer.from(each), orderingKey: 'a' })),
+      );
+      same(await drain(world, 20), contents.join());
+    },
+  ),
+  make("Google's client receives the messages of each ordering key in order", ORDERING, async (world) => {
     await world.create('orders', SUB, ORDERED);
     const topic = world.pubsub.topic('orders', { messageOrdering: true });
     const seen: string[] = [];
@@ -84,7 +91,7 @@ export const ordering: readonly PubsubCase[] = [
     same(texts(first === undefined ? [] : [first, ...rest]), 'a1,b1');
   }),
   make(
-    'The next message of an ordering key is delivered after the acknowledgement',
+    'The next message of an ordering key is delivered once the previous message is acknowledged',
     ORDERING,
     async (world) => {
       await publishAll(world, ORDERED, 'a1', 'a2');
@@ -125,12 +132,16 @@ export const ordering: readonly PubsubCase[] = [
       same(await drain(world, 3), 'a1,a2,a3');
     },
   ),
-  make('Order is kept when a deadline passes', ORDERING, async (world) => {
-    await publishAll(world, ORDERED, 'a1', 'a2', 'a3');
-    await world.receive(SUB, 1);
-    await world.pass(10_500);
-    same(await drain(world, 3), 'a1,a2,a3');
-  }),
+  make(
+    'Messages of an ordering key stay in order when one is redelivered after its ack deadline',
+    ORDERING,
+    async (world) => {
+      await publishAll(world, ORDERED, 'a1', 'a2', 'a3');
+      await world.receive(SUB, 1);
+      await world.pass(10_500);
+      same(await drain(world, 3), 'a1,a2,a3');
+    },
+  ),
   make("A message's backoff blocks later messages with the same key", ORDERING, async (world) => {
     const retryPolicy = { minimumBackoff: { seconds: '3' }, maximumBackoff: { seconds: '60' } };
     await publishAll(world, { ...ORDERED, retryPolicy }, 'a1', 'a2');
@@ -140,12 +151,16 @@ export const ordering: readonly PubsubCase[] = [
     await world.pass(3_500);
     same(await drain(world, 2), 'a1,a2');
   }),
-  make('Messages without an ordering key are not blocked', ORDERING, async (world) => {
-    await world.create('orders', SUB, ORDERED);
-    await world.publish('orders', 'x', 'y');
-    const got = [...(await world.receive(SUB, 1)), ...(await world.receive(SUB, 1))];
-    same(got.length, 2);
-  }),
+  make(
+    'An outstanding message without an ordering key does not block other messages',
+    ORDERING,
+    async (world) => {
+      await world.create('orders', SUB, ORDERED);
+      await world.publish('orders', 'x', 'y');
+      const got = [...(await world.receive(SUB, 1)), ...(await world.receive(SUB, 1))];
+      same(got.length, 2);
+    },
+  ),
   make(
     'Without message ordering, the ordering key is delivered but blocks no messages',
     PROTO,

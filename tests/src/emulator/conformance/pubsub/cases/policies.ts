@@ -79,15 +79,19 @@ export const policies: readonly PubsubCase[] = [
       same((await world.call('TestIamPermissions', request))['permissions'], [permission]);
     }),
   ]),
-  make('The real client sets, gets and tests the policy of a topic', IAM, async (world) => {
-    const [made] = await world.pubsub.createTopic('orders');
-    const [policy] = await made.iam.getPolicy();
-    await made.iam.setPolicy({ bindings: [PUBLISHER], etag: policy.etag ?? '' });
-    const [changed] = await made.iam.getPolicy();
-    same(changed.bindings?.[0]?.members, PUBLISHER.members);
-    const [permissions] = await made.iam.testPermissions(['pubsub.topics.update']);
-    same(permissions, { 'pubsub.topics.update': true });
-  }),
+  make(
+    "Google's client can set and get a topic's IAM policy and test its permissions",
+    IAM,
+    async (world) => {
+      const [made] = await world.pubsub.createTopic('orders');
+      const [policy] = await made.iam.getPolicy();
+      await made.iam.setPolicy({ bindings: [PUBLISHER], etag: policy.etag ?? '' });
+      const [changed] = await made.iam.getPolicy();
+      same(changed.bindings?.[0]?.members, PUBLISHER.members);
+      const [permissions] = await made.iam.testPermissions(['pubsub.topics.update']);
+      same(permissions, { 'pubsub.topics.update': true });
+    },
+  ),
   make('SetIamPolicy replaces the policy', IAM, async (world) => {
     const name = await topic(world);
     await set(world, name, { bindings: [PUBLISHER] });
@@ -126,7 +130,7 @@ export const policies: readonly PubsubCase[] = [
     await topic(world);
     same(shown(await get(world, name)), { version: 0, bindings: [] });
   }),
-  make('A binding with a condition is kept in version 3', POLICY, async (world) => {
+  make("SetIamPolicy stores a binding's condition in a version 3 policy", POLICY, async (world) => {
     const condition = { expression: 'request.time < timestamp("2030-01-01T00:00:00Z")', title: 'soon' };
     const bindings = [{ ...PUBLISHER, condition }];
     const policy = await accepted(set(world, await topic(world), { version: 3, bindings }), 'SetIamPolicy');

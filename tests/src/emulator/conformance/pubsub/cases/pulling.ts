@@ -85,16 +85,24 @@ export const pulling: readonly PubsubCase[] = [
     const [second] = await world.receive(SUB, 1);
     assert.notEqual(second?.ackId, first.ackId);
   }),
-  make('Acknowledging twice succeeds', PROTO, async (world) => {
-    const got = await one(world);
-    await world.ack(SUB, got);
-    await accepted(world.ack(SUB, got), 'the second acknowledgement');
-  }),
-  make('Acknowledging after the deadline succeeds', PROTO, async (world) => {
-    const got = await one(world);
-    await world.pass(11_000);
-    await accepted(world.ack(SUB, got), 'the late acknowledgement');
-  }),
+  make(
+    'Acknowledging the same message twice succeeds without exactly-once delivery',
+    PROTO,
+    async (world) => {
+      const got = await one(world);
+      await world.ack(SUB, got);
+      await accepted(world.ack(SUB, got), 'the second acknowledgement');
+    },
+  ),
+  make(
+    'Acknowledging after the ack deadline succeeds without exactly-once delivery',
+    PROTO,
+    async (world) => {
+      const got = await one(world);
+      await world.pass(11_000);
+      await accepted(world.ack(SUB, got), 'the late acknowledgement');
+    },
+  ),
   make('Acknowledge of a missing subscription returns NOT_FOUND', ERROR_CODES, (world) =>
     refused(byIds(world, 'Acknowledge', ['x']), 'NOT_FOUND', 'Acknowledge'),
   ),

@@ -45,31 +45,35 @@ function claims(world: PubsubWorld, { headers: { authorization = '' } }: Pushed)
 }
 
 export const pushForm: readonly PubsubCase[] = [
-  wrapped('The body has the subscription name and the base64-encoded data', PUSH, async (world) => {
-    const got = await pushed(world, { data: DATA });
-    const { subscription, message } = envelope(got);
-    same([subscription, message['data']], [world.subscription(SUB), DATA.toString('base64')]);
-  }),
+  wrapped(
+    'A wrapped push body has the subscription name and the base64-encoded data',
+    PUSH,
+    async (world) => {
+      const got = await pushed(world, { data: DATA });
+      const { subscription, message } = envelope(got);
+      same([subscription, message['data']], [world.subscription(SUB), DATA.toString('base64')]);
+    },
+  ),
   wrapped('A wrapped push has the content type application/json', PUSH, async (world) => {
     assert.match((await pushed(world, { data: DATA })).headers['content-type'] ?? '', /^application\/json/);
   }),
-  wrapped('The body has the attributes', PUSH, async (world) => {
+  wrapped("A wrapped push body has the message's attributes", PUSH, async (world) => {
     const attributes = { colour: 'blue', käse: 'ü' };
     const got = await pushed(world, { data: DATA, attributes });
     same(envelope(got).message['attributes'], attributes);
   }),
-  wrapped('The body has both messageId and message_id', PUSH, async (world) => {
+  wrapped('A wrapped push body has both messageId and message_id', PUSH, async (world) => {
     const got = await pushed(world, { data: DATA });
     const { messageId, message_id: snake } = envelope(got).message;
     same([messageId, snake], [got.id, got.id]);
   }),
-  wrapped('The body has both publishTime and publish_time', PUSH, async (world) => {
+  wrapped('A wrapped push body has both publishTime and publish_time', PUSH, async (world) => {
     const got = await pushed(world, { data: DATA });
     const { publishTime, publish_time: snake } = envelope(got).message;
     assert.match(String(publishTime), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z$/);
     same(publishTime, snake);
   }),
-  wrapped('The body has the ordering key', PUSH, async (world) => {
+  wrapped("A wrapped push body has the message's ordering key", PUSH, async (world) => {
     const subscription = { enableMessageOrdering: true };
     const got = await pushed(world, { data: DATA, orderingKey: 'k' }, { subscription });
     same(
@@ -78,36 +82,54 @@ export const pushForm: readonly PubsubCase[] = [
       `the message has ${Object.keys(envelope(got).message).join()}`,
     );
   }),
-  wrapped('The body has the delivery attempt when there is a dead-letter policy', PUSH, async (world) => {
-    await world.pubsub.createTopic('orders');
-    const deadLetterPolicy = { deadLetterTopic: world.topic('orders'), maxDeliveryAttempts: 5 };
-    const got = await pushed(world, { data: DATA }, { subscription: { deadLetterPolicy } });
-    same(envelope(got).deliveryAttempt, 1, `the body has ${Object.keys(envelope(got)).join()}`);
-  }),
-  wrapped('Without a dead-letter policy the body has no delivery attempt', PUSH, async (world) => {
-    same('deliveryAttempt' in envelope(await pushed(world, { data: DATA })), false);
-  }),
-  wrapped('The body has no data for a message with only attributes', PROTO, async (world) => {
+  wrapped(
+    'A wrapped push body has the delivery attempt if there is a dead-letter policy',
+    PUSH,
+    async (world) => {
+      await world.pubsub.createTopic('orders');
+      const deadLetterPolicy = { deadLetterTopic: world.topic('orders'), maxDeliveryAttempts: 5 };
+      const got = await pushed(world, { data: DATA }, { subscription: { deadLetterPolicy } });
+      same(envelope(got).deliveryAttempt, 1, `the body has ${Object.keys(envelope(got)).join()}`);
+    },
+  ),
+  wrapped(
+    'A wrapped push body has no delivery attempt if there is no dead-letter policy',
+    PUSH,
+    async (world) => {
+      same('deliveryAttempt' in envelope(await pushed(world, { data: DATA })), false);
+    },
+  ),
+  wrapped('A wrapped push body has no data for a message with only attributes', PROTO, async (world) => {
     const got = await pushed(world, { attributes: { only: 'attributes' } });
     assert.ok([undefined, ''].includes(envelope(got).message['data'] as string | undefined));
   }),
 
-  unwrapped('The body is the data, byte for byte', UNWRAPPING, async (world) => {
+  unwrapped('An unwrapped push body is the message data, byte for byte', UNWRAPPING, async (world) => {
     same((await pushed(world, { data: DATA }, bare)).body, DATA);
   }),
-  unwrapped('Without write_metadata no header describes the message', UNWRAPPING, async (world) => {
-    const { headers } = await pushed(world, { data: DATA, attributes: { colour: 'blue' } }, bare);
-    const sent = Object.keys(headers).filter((name) => name.startsWith('x-goog-pubsub') || name === 'colour');
-    same(sent, []);
-  }),
-  unwrapped('With write_metadata each attribute is a header', UNWRAPPING, async (world) => {
-    const { headers } = await pushed(
-      world,
-      { data: DATA, attributes: { tenant: 'a', 'x-colour': 'b c' } },
-      metadata,
-    );
-    same([headers['tenant'], headers['x-colour']], ['a', 'b c']);
-  }),
+  unwrapped(
+    'An unwrapped push without write_metadata has no attribute or metadata headers',
+    UNWRAPPING,
+    async (world) => {
+      const { headers } = await pushed(world, { data: DATA, attributes: { colour: 'blue' } }, bare);
+      const sent = Object.keys(headers).filter(
+        (name) => name.startsWith('x-goog-pubsub') || name === 'colour',
+      );
+      same(sent, []);
+    },
+  ),
+  unwrapped(
+    'An unwrapped push with write_metadata sends each attribute as a header',
+    UNWRAPPING,
+    async (world) => {
+      const { headers } = await pushed(
+        world,
+        { data: DATA, attributes: { tenant: 'a', 'x-colour': 'b c' } },
+        metadata,
+      );
+      same([headers['tenant'], headers['x-colour']], ['a', 'b c']);
+    },
+  ),
   unwrapped(
     'With write_metadata, the message ID, publish time and subscription are headers',
     UNWRAPPING,
@@ -118,11 +140,15 @@ export const pushForm: readonly PubsubCase[] = [
       same(headers['x-goog-pubsub-subscription-name'], world.subscription(SUB));
     },
   ),
-  unwrapped('With write_metadata a header has the ordering key', UNWRAPPING, async (world) => {
-    const { headers } = await pushed(world, { data: DATA, orderingKey: 'k' }, metadata);
-    const seen = Object.keys(headers).filter((name) => name.startsWith('x-goog'));
-    same(headers['x-goog-pubsub-ordering-key'], 'k', `the headers are ${seen.join()}`);
-  }),
+  unwrapped(
+    'An unwrapped push with write_metadata sends the ordering key as a header',
+    UNWRAPPING,
+    async (world) => {
+      const { headers } = await pushed(world, { data: DATA, orderingKey: 'k' }, metadata);
+      const seen = Object.keys(headers).filter((name) => name.startsWith('x-goog'));
+      same(headers['x-goog-pubsub-ordering-key'], 'k', `the headers are ${seen.join()}`);
+    },
+  ),
   unwrapped('A content-type attribute sets the Content-Type header', UNWRAPPING, async (world) => {
     const { headers } = await pushed(
       world,
@@ -167,12 +193,16 @@ export const pushForm: readonly PubsubCase[] = [
     same([aud, email, verified], ['https://me.example', ACCOUNT, true]);
     assert.match(String(iss), /^(https:\/\/)?accounts\.google\.com$/);
   }),
-  token('The token is currently valid and lasts at most an hour', PUSH_TOKENS, async (world) => {
-    const oidcToken = { serviceAccountEmail: ACCOUNT };
-    const { iat, exp } = claims(world, await pushed(world, { data: DATA }, { push: { oidcToken } }));
-    const now = world.now() / 1_000;
-    assert.ok(Number(iat) <= now + 1 && Number(exp) > now && Number(exp) - Number(iat) <= 3_600);
-  }),
+  token(
+    "A push's OIDC token is valid when it is sent and lasts at most an hour",
+    PUSH_TOKENS,
+    async (world) => {
+      const oidcToken = { serviceAccountEmail: ACCOUNT };
+      const { iat, exp } = claims(world, await pushed(world, { data: DATA }, { push: { oidcToken } }));
+      const now = world.now() / 1_000;
+      assert.ok(Number(iat) <= now + 1 && Number(exp) > now && Number(exp) - Number(iat) <= 3_600);
+    },
+  ),
   token("The token's audience is the push endpoint by default", PROTO, async (world) => {
     const oidcToken = { serviceAccountEmail: ACCOUNT };
     const got = await pushed(world, { data: DATA }, { push: { oidcToken } });

@@ -123,12 +123,16 @@ export const pushAnswers: readonly PubsubCase[] = [
     const attempts = got.map(({ body }) => (JSON.parse(body.toString()) as Fields)['deliveryAttempt']);
     same(attempts.slice(0, 2), [1, 2]);
   }),
-  again('Many pushes are in flight at once', PUSH_BACKOFF, async (world) => {
-    const endpoint = await pushing(world, () => undefined);
-    await world.publish('orders', ...Array.from({ length: 20 }, (_, index) => `${index}`));
-    await until(() => endpoint.open() >= 20, 'twenty at once', 5_000).catch(() => {});
-    assert.ok(endpoint.open() >= 20, `of 20 messages ${endpoint.open()} were in flight at once`);
-  }),
+  again(
+    'A push subscription sends 20 messages concurrently without waiting for responses',
+    PUSH_BACKOFF,
+    async (world) => {
+      const endpoint = await pushing(world, () => undefined);
+      await world.publish('orders', ...Array.from({ length: 20 }, (_, index) => `${index}`));
+      await until(() => endpoint.open() >= 20, 'twenty at once', 5_000).catch(() => {});
+      assert.ok(endpoint.open() >= 20, `of 20 messages ${endpoint.open()} were in flight at once`);
+    },
+  ),
   again('Messages with one ordering key are pushed one at a time, in order', ORDERING, async (world) => {
     let open = 0;
     let most = 0;
@@ -161,7 +165,7 @@ export const pushAnswers: readonly PubsubCase[] = [
       same(got.map(pushedText), ['a1', 'a2', 'a2', 'a3']);
     },
   ),
-  again('All 200 published messages are pushed', PUSH, async (world) => {
+  again('A push subscription delivers all 200 messages of one Publish request', PUSH, async (world) => {
     const { got } = await pushing(world, () => 204);
     await world.publish('orders', ...Array.from({ length: 200 }, (_, index) => `${index}`));
     await until(() => new Set(got.map(pushedText)).size === 200, '200 messages pushed', 10_000);

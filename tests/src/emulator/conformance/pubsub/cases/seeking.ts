@@ -62,7 +62,7 @@ export const seeking: readonly PubsubCase[] = [
     await toTime(world, world.now() + HOUR_MS);
     await empty(world, 'after the purge');
   }),
-  seek('After a purge later messages are delivered', REPLAY, async (world) => {
+  seek('Messages published after a seek has purged the backlog are delivered', REPLAY, async (world) => {
     await world.create('orders', SUB);
     await world.publish('orders', 'a');
     await toTime(world, world.now() + 500);
@@ -109,13 +109,17 @@ export const seeking: readonly PubsubCase[] = [
       same(await drain(world, 1), 'a');
     },
   ),
-  seek('The real client seeks to a time', REPLAY, async (world) => {
-    await world.create('orders', SUB, RETAIN);
-    await world.publish('orders', 'a');
-    await drain(world, 1);
-    await world.pubsub.subscription(SUB).seek(new Date(world.now() - 60_000));
-    same(await drain(world, 1), 'a');
-  }),
+  seek(
+    "Google's client replays an acknowledged message by seeking to an earlier time",
+    REPLAY,
+    async (world) => {
+      await world.create('orders', SUB, RETAIN);
+      await world.publish('orders', 'a');
+      await drain(world, 1);
+      await world.pubsub.subscription(SUB).seek(new Date(world.now() - 60_000));
+      same(await drain(world, 1), 'a');
+    },
+  ),
   seek('Seek without a time or snapshot returns INVALID_ARGUMENT', PROTO, async (world) => {
     await world.create('orders', SUB);
     await refused(world.call('Seek', { subscription: world.subscription(SUB) }), 'INVALID_ARGUMENT', 'it');

@@ -72,17 +72,21 @@ export const streamControl: readonly PubsubCase[] = [
     await world.publish('orders', 'b');
     await until(() => stream.received().length > 1, 'a later message');
   }),
-  make('A nack frees a slot under max_outstanding_messages', PROTO, async (world) => {
-    await world.create('orders', SUB, {
-      retryPolicy: { minimumBackoff: { seconds: '600' }, maximumBackoff: { seconds: '600' } },
-    });
-    await world.publish('orders', 'a', 'b');
-    const stream = open(world, { maxOutstandingMessages: '1' });
-    await until(() => stream.received().length === 1, 'the first message', 8_000);
-    stream.send({ modifyDeadlineAckIds: idsOf(stream.received()), modifyDeadlineSeconds: [0] });
-    await until(() => stream.received().length === 2, 'the other message', 8_000);
-    same(new Set(texts(stream.received()).split(',')).size, 2, 'the one that backs off came again');
-  }),
+  make(
+    'A nack lets a stream at its max_outstanding_messages limit receive the next message',
+    PROTO,
+    async (world) => {
+      await world.create('orders', SUB, {
+        retryPolicy: { minimumBackoff: { seconds: '600' }, maximumBackoff: { seconds: '600' } },
+      });
+      await world.publish('orders', 'a', 'b');
+      const stream = open(world, { maxOutstandingMessages: '1' });
+      await until(() => stream.received().length === 1, 'the first message', 8_000);
+      stream.send({ modifyDeadlineAckIds: idsOf(stream.received()), modifyDeadlineSeconds: [0] });
+      await until(() => stream.received().length === 2, 'the other message', 8_000);
+      same(new Set(texts(stream.received()).split(',')).size, 2, 'the one that backs off came again');
+    },
+  ),
   ...['0', '-1'].flatMap((value) =>
     (['maxOutstandingMessages', 'maxOutstandingBytes'] as const).map((field) =>
       make(`${field} of ${value} means no limit`, PROTO, async (world) => {

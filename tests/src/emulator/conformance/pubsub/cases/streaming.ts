@@ -29,7 +29,7 @@ export const streaming: readonly PubsubCase[] = [
     await until(() => stream.received().length > 1, 'a second message');
     same(texts(stream.received()), 'a,b');
   }),
-  make('The real client receives 500 messages, each once', PROTO, async (world) => {
+  make("Google's client receives each of 500 messages once over StreamingPull", PROTO, async (world) => {
     await world.create('orders', SUB);
     const subscription = world.pubsub.subscription(SUB);
     const seen: string[] = [];
@@ -44,7 +44,7 @@ export const streaming: readonly PubsubCase[] = [
     same(seen.length, 500);
   }),
   make(
-    'Unacknowledged messages are redelivered immediately when the real client closes',
+    "Unacknowledged messages are redelivered immediately when Google's client closes",
     PROTO,
     async (world) => {
       await world.create('orders', SUB, { ackDeadlineSeconds: 600 });
@@ -70,7 +70,7 @@ export const streaming: readonly PubsubCase[] = [
     await world.pass(11_000);
     await never(() => stream.received().length > 1, 'the message came again');
   }),
-  make('A deadline of 0 on the stream is a nack', PROTO, async (world) => {
+  make('Setting an ack deadline of 0 on a stream redelivers the message', PROTO, async (world) => {
     const stream = await opened(world);
     const [{ ackId } = assert.fail()] = stream.received();
     stream.send({ modifyDeadlineAckIds: [ackId], modifyDeadlineSeconds: [0] });

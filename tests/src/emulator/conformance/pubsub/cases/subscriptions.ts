@@ -42,11 +42,11 @@ export const subscriptions: readonly PubsubCase[] = [
       same(state, 'ACTIVE');
     },
   ),
-  make('The default expiration policy is 31 days', PROTO, async (world) => {
+  make("A subscription's expiration policy defaults to a TTL of 31 days", PROTO, async (world) => {
     await world.create('orders', 'orders-sub');
     same((await get(world))['expirationPolicy'], { ttl: seconds(2_678_400) });
   }),
-  make('The real client creates, gets and deletes a subscription', PROTO, async (world) => {
+  make("Google's client creates, gets and deletes a subscription", PROTO, async (world) => {
     const [topic] = await world.pubsub.createTopic('orders');
     const [subscription] = await topic.createSubscription('orders-sub', { ackDeadlineSeconds: 20 });
     const [metadata] = await subscription.getMetadata();
@@ -71,12 +71,16 @@ export const subscriptions: readonly PubsubCase[] = [
     await world.call('DeleteSubscription', { subscription: name });
     same((receivedMessages as unknown[]).length, 1);
   }),
-  make('A subscription shows the retention of its topic', PROTO, async (world) => {
-    const topic = { name: world.topic('orders'), messageRetentionDuration: seconds(3600) };
-    await world.call('CreateTopic', topic);
-    await world.create('orders', 'orders-sub');
-    same((await get(world))['topicMessageRetentionDuration'], seconds(3600));
-  }),
+  make(
+    "GetSubscription reports the topic's retention in topicMessageRetentionDuration",
+    PROTO,
+    async (world) => {
+      const topic = { name: world.topic('orders'), messageRetentionDuration: seconds(3600) };
+      await world.call('CreateTopic', topic);
+      await world.create('orders', 'orders-sub');
+      same((await get(world))['topicMessageRetentionDuration'], seconds(3600));
+    },
+  ),
   ...['GetSubscription', 'DeleteSubscription'].map((method) =>
     make(`${method} of one that does not exist is NOT_FOUND`, ERROR_CODES, (world) =>
       refused(world.call(method, { subscription: world.subscription('missing') }), 'NOT_FOUND', method),
@@ -163,8 +167,12 @@ export const subscriptions: readonly PubsubCase[] = [
       same((await get(world))['ackDeadlineSeconds'], 10);
     },
   ),
-  make('Exactly-once delivery by push is INVALID_ARGUMENT', EXACTLY_ONCE, (world) => {
-    const options = { enableExactlyOnceDelivery: true, pushConfig: { pushEndpoint: NOWHERE } };
-    return refused(world.create('orders', 'orders-sub', options), 'INVALID_ARGUMENT', 'both together');
-  }),
+  make(
+    'Creating a push subscription with exactly-once delivery returns INVALID_ARGUMENT',
+    EXACTLY_ONCE,
+    (world) => {
+      const options = { enableExactlyOnceDelivery: true, pushConfig: { pushEndpoint: NOWHERE } };
+      return refused(world.create('orders', 'orders-sub', options), 'INVALID_ARGUMENT', 'both together');
+    },
+  ),
 ];

@@ -55,14 +55,18 @@ export const topicSchemas: readonly PubsubCase[] = [
     await createSchema(world, 'AVRO', AVRO);
     await refused(topicWith(world, {}), 'INVALID_ARGUMENT', 'CreateTopic');
   }),
-  make('A first revision that is newer than the last revision is INVALID_ARGUMENT', PROTO, async (world) => {
-    const [firstId, secondId] = await twoRevisions(world);
-    await refused(
-      topicWith(world, { encoding: 'JSON', firstRevisionId: secondId, lastRevisionId: firstId }),
-      'INVALID_ARGUMENT',
-      'CreateTopic',
-    );
-  }),
+  make(
+    'CreateTopic returns INVALID_ARGUMENT if firstRevisionId is newer than lastRevisionId',
+    PROTO,
+    async (world) => {
+      const [firstId, secondId] = await twoRevisions(world);
+      await refused(
+        topicWith(world, { encoding: 'JSON', firstRevisionId: secondId, lastRevisionId: firstId }),
+        'INVALID_ARGUMENT',
+        'CreateTopic',
+      );
+    },
+  ),
   make(
     'A valid message is delivered with attributes for the schema, revision and encoding',
     TOPIC_SCHEMA,
@@ -126,7 +130,7 @@ export const topicSchemas: readonly PubsubCase[] = [
     },
   ),
   make(
-    'Publish rejects a message that only matches a revision outside the range',
+    "Publish rejects a message that only matches a schema revision outside the topic's range",
     TOPIC_SCHEMA,
     async (world) => {
       const [firstId, secondId] = await twoRevisions(world);

@@ -59,7 +59,7 @@ const exports: readonly (readonly [field: string, config: (world: PubsubWorld) =
 
 export const unserved: readonly PubsubCase[] = [
   refusedHere(
-    "A topic's message transform is applied (the embedded server rejects it)",
+    "A topic's message transform is applied by Pub/Sub, and is UNIMPLEMENTED in the emulator",
     PROTO,
     withTopic(transform),
     async (world) => {
@@ -69,7 +69,7 @@ export const unserved: readonly PubsubCase[] = [
     },
   ),
   refusedHere(
-    "A subscription's message transform is applied (the embedded server rejects it)",
+    "A subscription's message transform is applied by Pub/Sub, and is UNIMPLEMENTED in the emulator",
     PROTO,
     withSubscription(() => transform),
     async (world) => {
