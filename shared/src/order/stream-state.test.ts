@@ -33,7 +33,7 @@ test('addRange keeps at most MAX_RANGES ranges and never forgets a skipped numbe
   }
 });
 
-test('skippingTo marks the numbers as skipped and keeps at most 100 recent hashes', () => {
+test('skipToFields marks sequence numbers as skipped and keeps at most 100 recent content hashes', () => {
   let state: StreamState = { ...newStreamState(1), last: 3, recentHashes: ['a', 'b', 'c'] };
   state = applyPatch(state, skipToFields(state, 100_003), 0);
   assert.deepEqual(

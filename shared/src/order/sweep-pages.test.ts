@@ -40,7 +40,7 @@ test('each sweep pass resumes where the previous pass stopped, so no due stream 
   assert.deepEqual(found.slice(250), found.slice(0, 30), 'then it begins again');
 });
 
-test('a sweep pass that resumes in the middle wraps around and yields no stream twice', async () => {
+test('a sweep that resumes in the middle of the stream list wraps around and yields no stream twice', async () => {
   const { store } = await dueStreams(250);
   const go = createResumableIterator(store, { state: 'due' });
   await pass(go, 130);
@@ -49,7 +49,7 @@ test('a sweep pass that resumes in the middle wraps around and yields no stream 
   assert.equal((await pass(go))[0], 'k000');
 });
 
-test('a stream that becomes due again is visited again, even if no pass finishes a page', async () => {
+test('a sweep revisits a stream that becomes due again, even if no sweep finishes a page of streams', async () => {
   let time = 0;
   const due = new Map<string, number>();
   const comes = (key: string): void => void due.set(key, (time += 1));
@@ -98,7 +98,7 @@ test('sweep passes keep a separate position for each consumer', async () => {
   assert.equal((await pass(go))[0], 'k120');
 });
 
-test('a slow stream occupies only one sweep worker, and a failure rejects after all workers end', async () => {
+test('a slow stream does not delay other streams in a sweep, and an error waits for all workers to end', async () => {
   const { clock, store } = await dueStreams(250);
   const done: string[] = [];
   const work = forEachAtMost(

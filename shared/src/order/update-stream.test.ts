@@ -20,14 +20,14 @@ function setUp() {
   return { store, clock, newId: () => `id ${(ids += 1)}` };
 }
 
-test('decidedCommit does not create a stream that has received no message', async () => {
+test('updateStreamAtomically does not create a stream that has received no message', async () => {
   const ports = setUp();
   const ref = { consumer: 'c', source: 's', key: 'unknown' };
   assert.equal(await decidedCommit(ports, ref, counting), undefined);
   assert.equal(ports.store.stateOf(ref), undefined);
 });
 
-test('decidedCommit passes the first held message to decide and commits the returned fields', async () => {
+test('updateStreamAtomically passes the first held message to its callback and commits the result', async () => {
   const ports = setUp();
   const ref = await made(ports.store, { last: 3 }, [5, 7]);
   const result = await decidedCommit(ports, ref, ({ state, first }) => ({
@@ -41,7 +41,7 @@ test('decidedCommit passes the first held message to decide and commits the retu
   assert.equal((await ports.store.read(ref)).version, version);
 });
 
-test('decidedCommit retries a rejected commit and uses a transaction after three rejections', async () => {
+test('updateStreamAtomically retries after a write conflict and uses a transaction after three conflicts', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store);
   let refusals = 0;
@@ -60,7 +60,7 @@ test('decidedCommit retries a rejected commit and uses a transaction after three
   assert.deepEqual([refusals, store.stateOf(ref)?.attempts], [3, 1]);
 });
 
-test('W11: decidedCommit does not repeat an applied commit whose response was lost', async () => {
+test('W11: updateStreamAtomically does not repeat an applied commit whose response was lost', async () => {
   for (const covered of [false, true]) {
     const { store, clock, newId } = setUp();
     const ref = await made(store, { last: 1 }, [4]);
@@ -87,7 +87,7 @@ test('W11: decidedCommit does not repeat an applied commit whose response was lo
   }
 });
 
-test('decidedCommit does not retry an unreadable stream, and gives up if the store stays unavailable', async () => {
+test('updateStreamAtomically does not retry an unreadable stream, and gives up during a store outage', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store);
   let [reads, commits] = [0, 0];
@@ -118,7 +118,7 @@ test('decidedCommit does not retry an unreadable stream, and gives up if the sto
   assert.equal(commits, 2, 'other streams are waiting');
 });
 
-test('decidedCommit decides again if a message is held between its read and its commit', async () => {
+test('updateStreamAtomically starts over if another process stores a message before its commit', async () => {
   const { store, clock, newId } = setUp();
   const ref = await made(store, {}, [5]);
   const late: StreamStore = {

@@ -34,7 +34,7 @@ test('wake-up requests for the same stream and second create one task, which is 
   );
 });
 
-test("a wake-up beyond the task queue's limit is scheduled 29 days ahead", async () => {
+test('a wake-up that is too far in the future for the task queue is scheduled 29 days ahead', async () => {
   const { clock, queue, tasks } = setUp();
   await tasks.wake({ source: 's', key: 'k' }, clock.now() + 365 * 86_400_000);
   assert.equal(Math.round(((queue.created[0]?.scheduleTimeMs ?? 0) - clock.now()) / 86_400_000), 29);
@@ -86,7 +86,7 @@ test('readWake throws UNREADABLE_WAKE for a body that is not a wake-up', () => {
   }
 });
 
-test('a version 1 wake-up is read with an empty source', () => {
+test('readWake returns an empty source subscription for a task body in format version 1', () => {
   const body = Buffer.from('{"v":1,"consumer":"c","key":"k"}');
   assert.deepEqual(readWake(body), { consumer: 'c', source: '', key: 'k' });
 });

@@ -25,14 +25,14 @@ async function passTimes(commitTimes: readonly number[], result: false | undefin
   return times;
 }
 
-test('a reported commit starts a relay pass at once, and a second pass in case it was not yet visible', async () => {
+test('a commit notification starts a relay pass at once, and a second pass 100 ms later', async () => {
   assert.deepEqual(await passTimes([500], false), [0, 500, 600, 5_610]);
 });
 
-test('commits that are reported during a relay pass share the next pass', async () => {
+test('several commit notifications during a relay pass trigger a single next pass', async () => {
   assert.deepEqual(await passTimes([1, 2, 3], false), [0, 10, 103, 5_113]);
 });
 
-test('after a failed pass, commits cause at most one pass per second', async () => {
+test('while relay passes fail, commit notifications start at most one pass per second', async () => {
   assert.deepEqual(await passTimes([20, 30, 40, 1_500], undefined), [0, 1_010, 2_020]);
 });
