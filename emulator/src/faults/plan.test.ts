@@ -95,7 +95,7 @@ const WRONG: readonly (readonly [unknown, string])[] = [
   ] as never,
 ];
 
-test('an invalid plan is rejected with a one-line error that names the field, and the old plan stays', () => {
+test('faults.set rejects an invalid plan with an error that names the field, and keeps the previous plan', () => {
   const faults = createFaults();
   faults.set(publish({ nth: 2 }));
   const before = faults.plan();
@@ -136,7 +136,7 @@ test('the plan that faults.plan() returns can be set again unchanged', () => {
   assert.deepEqual(faults.plan(), { seed: 0, rules: [] });
 });
 
-test('the first rule that fires wins, and nth and times are counted per resource', () => {
+test('the first fault rule that fires wins, and its nth and times options count calls per resource', () => {
   const faults = createFaults();
   faults.set({
     rules: [
@@ -171,7 +171,7 @@ test('the first rule that fires wins, and nth and times are counted per resource
   assert.equal(seen('ab', 1), '0', 'a plan counts anew');
 });
 
-test('the method "*" matches only RPCs that support the action, not deliver or push', () => {
+test('a fault rule with the method "*" matches only RPCs that support its action, not deliveries', () => {
   const faults = createFaults();
   faults.set({ rules: [{ service: 'pubsub', action: { type: 'cut', when: 'after' } }] });
   assert.ok(faults.concern('pubsub', 'Publish'));
@@ -181,7 +181,7 @@ test('the method "*" matches only RPCs that support the action, not deliver or p
   assert.ok(!faults.concern('firestore', 'Commit'));
 });
 
-test('a skipped fault is logged but does not count as fired', () => {
+test('a fault that the server skips is logged but is not counted as injected', () => {
   const faults = createFaults();
   faults.set({
     rules: [{ service: 'pubsub', method: 'Acknowledge', times: 1, action: { type: 'drop-ack' } }],
@@ -206,7 +206,7 @@ const hits = (seed: number, share: number, resource = 't', index = 0): readonly 
     return ruleFires(seed, index, rule(share), call);
   });
 
-test('a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () => {
+test('a fault rule with a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const { length } = hits(seed, 0.2);
     // The tolerance is four standard deviations: 4 * sqrt(1000 * 0.2 * 0.8) = 51.
@@ -215,11 +215,11 @@ test('a share of 0.2 affects about 200 of 1,000 calls for each of 50 seeds', () 
   assert.equal(hits(1, 1).length, 1_000);
 });
 
-test('the same seed, resource and rule hit the same calls', () => {
+test('random faults affect the same calls if the seed, resource and rule are the same', () => {
   assert.deepEqual(hits(7, 0.2), hits(7, 0.2));
 });
 
-test('a different seed, resource or rule hits different calls', () => {
+test('random faults affect different calls if the seed, resource or rule differs', () => {
   for (const other of [hits(8, 0.2), hits(-7, 0.2), hits(7, 0.2, 'u'), hits(7, 0.2, 't', 1)]) {
     assert.notDeepEqual(other, hits(7, 0.2));
   }
@@ -238,7 +238,7 @@ test('the fault log keeps only the latest records and counts the dropped ones', 
   assert.deepEqual([records.all(), records.dropped()], [[], 0]);
 });
 
-test('a * in a resource pattern matches any characters, even with many stars', () => {
+test("a * in a fault rule's resource pattern matches any characters, even in a pattern with 31 stars", () => {
   const fits: readonly (readonly [pattern: string, resource: string, fits: boolean])[] = [
     ['*', '', true],
     ['**', 'a', true],

@@ -22,7 +22,7 @@ async function faulty(t: TestContext, rule: object, options: Readonly<Record<str
 const hello = { data: Buffer.from('hello') };
 const UNAVAILABLE = 14;
 
-test('a fail fault rejects a publish without storing the message', async (t) => {
+test('an injected Publish failure returns the configured error and does not store the message', async (t) => {
   const action = { type: 'fail', code: 'RESOURCE_EXHAUSTED', message: 'too much' };
   const { call, publish, pull, injected } = await faulty(t, { method: 'Publish', nth: 1, action });
   await assert.rejects(call('Publish', { topic: TOPIC, messages: [hello] }), {
@@ -78,7 +78,7 @@ for (const [when, kept] of [
   ['before', 'again'],
   ['after', 'hello,again'],
 ] as const) {
-  test(`a cut fault ${when} a publish is applied ends every call on the connection`, async (t) => {
+  test(`a connection cut injected ${when} a publish is applied fails every call on that connection`, async (t) => {
     const { call, stream, pull, publish, create } = await faulty(t, {
       method: 'Publish',
       nth: 1,
@@ -164,7 +164,7 @@ test('a drop-ack fault is skipped and logged on an exactly-once subscription', a
   assert.deepEqual(faults.fired(), [0]);
 });
 
-test("a cut fault ends a streaming pull after afterMessages, and Google's subscriber reconnects", async (t) => {
+test("Google's subscriber reconnects after an injected connection cut ends its streaming pull", async (t) => {
   const { pubsub, publish, injected, faults } = await faulty(t, {
     method: 'StreamingPull',
     nth: [1, 2],
@@ -190,7 +190,7 @@ test("a cut fault ends a streaming pull after afterMessages, and Google's subscr
   await subscription.close();
 });
 
-test('fail and delay faults apply to opening a streaming pull, matched by its subscription', async (t) => {
+test('an injected failure or delay affects the opening of a streaming pull on the matching subscription', async (t) => {
   const { faults, stream } = await faulty(t, {
     method: 'StreamingPull',
     resource: SUBSCRIPTION,

@@ -39,7 +39,7 @@ async function pushing(t: TestContext, rule: object) {
   return { ...server, clock, faults, got, publish, stats, state };
 }
 
-test('a push with a fail fault is not sent, and is retried after its backoff', async (t) => {
+test('a push with an injected failure does not reach the endpoint, and is retried after its backoff', async (t) => {
   for (const action of [{ type: 'fail', status: 503 }, { type: 'fail' }]) {
     const { publish, got, stats, clock, log } = await pushing(t, { nth: 1, action });
     await publish('a');
@@ -62,7 +62,7 @@ test('a push with a lose-reply fault reaches the endpoint and is sent again', as
   assert.deepEqual(got, ['a', 'a']);
 });
 
-test('a delayed push is not in flight while it waits, and is dropped if its ack deadline passes', async (t) => {
+test('a push delayed by a fault does not count as in flight, and is cancelled if its ack deadline passes', async (t) => {
   const { publish, got, stats, clock, faults } = await pushing(t, {
     nth: 1,
     action: { type: 'delay', ms: 5_000 },

@@ -77,7 +77,7 @@ test('after a restart that loses the state, clients work again once the resource
   assert.deepEqual(got, ['before', 'after']);
 });
 
-test("Google's client retries a publish that a restart rule interrupts", async (t) => {
+test("Google's client retries a publish that an injected Pub/Sub restart interrupts", async (t) => {
   const { faults, publish, got, stop } = await talking(t);
   faults.set({
     rules: [{ service: 'pubsub', method: 'Publish', nth: 2, action: { type: 'restart', state: 'kept' } }],
@@ -88,7 +88,7 @@ test("Google's client retries a publish that a restart rule interrupts", async (
   assert.deepEqual(faults.fired(), [1]);
 });
 
-test("a restart closes the port for downMs on the stack's clock, then restores the kept state", async (t) => {
+test('a simulated restart closes the Pub/Sub port for downMs, and messages are delivered afterwards', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, publish, pull, ack, server } = await testServer(t, clock, undefined, faults);
@@ -112,7 +112,7 @@ test("a restart closes the port for downMs on the stack's clock, then restores t
   assert.equal(await listens(server.port), true);
 });
 
-test('during an outage, save returns the state for the restart and load replaces it', async (t) => {
+test('while a server is down, save() reads and load() replaces the data that it will restart with', async (t) => {
   const clock = manualClock();
   const faults = createFaults();
   const { create, server } = await testServer(t, clock, undefined, faults);
@@ -147,7 +147,7 @@ test('a server that is closed during an outage does not come back up', async (t)
   );
 });
 
-test("a Firestore restart keeps or loses the documents, and Google's client and listener recover", async (t) => {
+test("Google's Firestore client and listener recover after restarts that keep or discard the documents", async (t) => {
   const faults = createFaults();
   const bed = await testBed(systemClock(), { faults });
   const doc = bed.db.doc('orders/one');
@@ -169,7 +169,7 @@ test("a Firestore restart keeps or loses the documents, and Google's client and 
   await until(() => seen.at(-1) === undefined);
 });
 
-test('a Cloud Tasks restart keeps or loses the queues, and a kept task is dispatched when due', async (t) => {
+test('a task survives a Cloud Tasks restart with state "kept", and its queue is gone with state "lost"', async (t) => {
   const faults = createFaults();
   const fixture = await startFixture({ faults });
   t.after(fixture.close);

@@ -30,7 +30,7 @@ async function faulty(t: TestContext, ...rules: readonly object[]) {
   return { ...fixture, faults, create, urls, rest, stats: fixture.tasks.stats };
 }
 
-test('a fail fault rejects only the selected CreateTask call', async (t) => {
+test('a failure injected into the first CreateTask call rejects only that call', async (t) => {
   const { create, stats, faults, queue } = await faulty(t, {
     method: 'CreateTask',
     nth: 1,
@@ -45,7 +45,7 @@ test('a fail fault rejects only the selected CreateTask call', async (t) => {
   );
 });
 
-test("calls on different tasks share their queue's call count", async (t) => {
+test("a fault rule's nth option counts calls per queue, even if they name different tasks", async (t) => {
   const { client, queue, faults } = await faulty(t, {
     method: 'GetTask',
     nth: 2,
@@ -67,7 +67,7 @@ for (const [when, code] of [
   ['before', undefined],
   ['after', 6],
 ] as const) {
-  test(`a cut fault drops the connection ${when} a task is created`, async (t) => {
+  test(`a connection-cut fault drops the connection ${when} a task is created`, async (t) => {
     const { create } = await faulty(t, { method: 'CreateTask', nth: 1, action: { type: 'cut', when } });
     await assert.rejects(create('a'), { code: 14 });
     const again = create('a').then(
@@ -105,7 +105,7 @@ test('faults also apply to REST calls, which share their call counts with gRPC',
   assert.ok(performance.now() - start >= 35);
 });
 
-test('a dispatch with a fail fault is not sent, and is retried after its backoff', async (t) => {
+test('a dispatch with an injected failure does not reach the target, and is retried after its backoff', async (t) => {
   for (const action of [{ type: 'fail', status: 500 }, { type: 'fail' }]) {
     const { create, urls, clock, lines, stats } = await faulty(t, { method: 'dispatch', nth: 1, action });
     await create('a');

@@ -76,7 +76,7 @@ describe('aggregation queries', () => {
     assert.deepEqual(await data(rows().where('tag', '==', 'none'), fields), { sum: 0, average: null });
   });
 
-  test('only documents that have every aggregated field are included', async () => {
+  test('an aggregation query includes only documents that have every aggregated field', async () => {
     const fields = { count: AggregateField.count(), sum: AggregateField.sum('n') };
     assert.deepEqual(await data(rows(), fields), { count: 4, sum: 6 });
     const both = { ...fields, net: AggregateField.sum('price.net') };

@@ -15,7 +15,7 @@ before(async () => {
 });
 after(() => bed.close());
 
-test("a sum's limit applies in the order of the summed field, unless the query orders by name", async () => {
+test('a sum query applies its limit in the order of the summed field, unless it orders by document name', async () => {
   const first = bed.db.collection('c').limit(1);
   const sum = { n: AggregateField.sum('n') };
   assert.deepEqual((await first.aggregate(sum).get()).data(), { n: 1 });
@@ -41,7 +41,7 @@ test('BatchGetDocuments returns missing documents after found documents', async 
   );
 });
 
-test('a lastUpdateTime precondition an hour in the future is INVALID_ARGUMENT', async () => {
+test('a write with a lastUpdateTime precondition one hour in the future fails with INVALID_ARGUMENT', async () => {
   const lastUpdateTime = Timestamp.fromMillis(Date.now() + 3_600_000);
   await assert.rejects(bed.db.doc('c/a').delete({ lastUpdateTime }), { code: 3 });
 });

@@ -62,7 +62,10 @@ export type Database = Readonly<{
   rollback(transaction: Uint8Array): void;
   /** Returns the committed state, which is valid only until the next `await`. */
   current(): Readonly<{ view: View; readTime: Microseconds }>;
-  /** The committed state without a read time, for inspections that later commits need not be ordered after. */
+  /**
+   * The committed documents, for inspection only. Reading them takes no read time, so it does not affect the times of
+   * later commits.
+   */
   committed: View & Pick<Documents, 'all' | 'countIn'>;
   feed: ChangeFeed;
   stats(): DatabaseStats;

@@ -46,7 +46,7 @@ describe('single-document write methods', () => {
     assert.notDeepEqual(updated['updateTime'], created['updateTime']);
   });
 
-  test('invalid names, masks and requests are rejected with INVALID_ARGUMENT', async () => {
+  test('Create, Update and DeleteDocument reject invalid names and masks with INVALID_ARGUMENT', async () => {
     const refused: [string, object, RegExp][] = [
       ['CreateDocument', { parent: `${parent}/c`, collectionId: 'c' }, /not a parent/],
       ['CreateDocument', { parent, collectionId: '' }, /empty segment/],

@@ -25,9 +25,9 @@ export type Documents = View &
   Readonly<{
     /** Applies one commit's changes. It cannot fail, so the commit is atomic. */
     apply(changes: readonly Change[]): void;
-    /** Returns a view that later commits do not affect. It shows the current state, with the `pastChanges` changes undone. */
+    /** Returns a view that later commits do not affect. It shows the current state with `pastChanges` undone. */
     snapshot(pastChanges?: ReadonlyMap<string, Change>): Snapshot;
-    /** Returns a view with the `pastChanges` changes undone. It is valid only until the next commit. */
+    /** Returns a view with `pastChanges` undone. It is valid only until the next commit. */
     before(pastChanges: ReadonlyMap<string, Change>): View;
     /** Returns all committed documents, grouped by collection. */
     all(): readonly (readonly Doc[])[];
@@ -123,7 +123,9 @@ export function documents(): Documents {
 
 type ChangesToUndo = Pick<OpenSnapshot, 'changeOf' | 'changes'>;
 
-/** Combines the `pastChanges` changes with the changes since the snapshot. For the same document, `pastChanges` takes precedence. */
+/**
+ * Combines `pastChanges` with the changes since the snapshot. For the same document, `pastChanges` takes precedence.
+ */
 const combineChanges = (
   pastChanges: ReadonlyMap<string, Change>,
   snapshotVersions: OpenSnapshot | undefined,

@@ -30,8 +30,8 @@ export type Filter = Constraints &
   Readonly<{
     matches(doc: Doc): boolean;
     /**
-     * Returns the constraints of each alternative. It is lazy, because an invalid filter may have millions of
-     * alternatives.
+     * Returns the constraints of each OR branch in disjunctive normal form. They are computed on demand, because an
+     * invalid filter may have millions of branches.
      */
     branches(): readonly Constraints[];
     /** Whether the filter consists only of its bounds. */

@@ -101,7 +101,7 @@ describe('history', () => {
     assert.equal(at(START + 70, START + 100), 'c/a ?');
   });
 
-  test('recording 60,000 changes prunes the oldest within 5 s of CPU time', async () => {
+  test('recording 60,000 changes takes under 5 s of CPU time and drops the oldest document versions', async () => {
     const past = createHistory();
     const { commit, at } = store(past);
     const took = await cpuMillisecondsDuring(() => {

@@ -122,7 +122,7 @@ test('sum and average need an index that has both the filtered and the aggregate
     assert.equal(await asked(() => filtered.where('b', '>', 1).count().get()), 'a↑ b↑ COLLECTION');
   }));
 
-test('defined composite indexes can be merged, and match equality fields in any order', () =>
+test('a query can use several composite indexes together, with its equality fields in any order', () =>
   enforcing(
     {
       indexes: [

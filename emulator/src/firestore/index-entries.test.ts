@@ -74,7 +74,7 @@ describe('indexUsage', () => {
     assert.equal(size({ fieldOverrides, indexes: [composite('tasks', fields, 'COLLECTION_GROUP')] }), 85);
   });
 
-  test('the total size is the sum of all entry sizes', () => {
+  test("indexUsage reports the sum of a document's index entry sizes, and its largest entry", () => {
     // The name tasks/a takes 6 + 2 + 16 bytes, and each entry adds 32 bytes of overhead.
     const { bytes, largest } = usage('tasks/a', { done: bool(true), tags: arrayOf([text('x'), text('yz')]) });
     assert.equal(bytes, 2 * (56 + 5 + 1) + 2 * (56 + 5 + 5) + (56 + 5 + 2) + (56 + 5 + 3));
@@ -112,7 +112,7 @@ describe('indexUsage', () => {
     assert.deepEqual([entries, largest.bytes], [2, 20 + 2 + 24 + 32]);
   });
 
-  test('an exemption removes the entries of a field and its subfields, or of all fields with *', () => {
+  test('an index exemption removes the entries of a field and its subfields, or of all fields with *', () => {
     const fields = { a: int(1), m: map({ b: int(1) }) };
     assert.equal(count(fields), 6);
     assert.equal(count(fields, { fieldOverrides: [exempt('c', 'a')] }), 4);

@@ -1,7 +1,7 @@
 /**
  * Enforces the limits on a document's index entries. A write that exceeds a limit fails with INVALID_ARGUMENT and
- * changes nothing. A single-field exemption removes that field's entries. Documents with few fields pass on an upper
- * bound, without an exact count.
+ * changes nothing. A single-field exemption removes that field's entries. The entries are counted exactly only if a
+ * cheap upper bound exceeds a limit.
  */
 import { invalidArgument, type StatusError } from '../edge/status.ts';
 import type { IndexDefinitions } from './index-definitions.ts';

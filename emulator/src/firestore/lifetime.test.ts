@@ -159,7 +159,7 @@ describe('transaction lifetime', () => {
     await bed.call('Rollback', { database, transaction: first });
   });
 
-  test('a retried transaction keeps its original age and wins a deadlock against a younger transaction', async () => {
+  test('a retried transaction keeps its original start order and wins a deadlock against a newer one', async () => {
     const old = await begin();
     await bed.call('Rollback', { database, transaction: old });
     const young = await begin();
@@ -176,7 +176,7 @@ describe('transaction lifetime', () => {
     await lost;
   });
 
-  test('does not abort a waiting write that a transaction overtakes', async () => {
+  test('a transaction can lock a document ahead of a write that it blocks, and both then succeed', async () => {
     const transaction = await begin();
     await read(transaction, 'a/a');
     const written = commit(undefined, set('a/a', 1), set('a/b', 1));

@@ -65,7 +65,7 @@ const commit = fc.uniqueArray(fc.record({ path, n: fc.option(fc.nat(9)) }), {
 const rounds = fc.array(fc.array(commit, { minLength: 1, maxLength: 3 }), { maxLength: 8 });
 
 describe('a listener', () => {
-  test("applying a target's updates reproduces the query result, even if an update covers many commits", () => {
+  test("a query listener's updates reproduce the query result, even if one update covers many commits", () => {
     const property = fc.property(query, rounds, (wire, all) => {
       const store = documents();
       const feed = createChangeFeed();

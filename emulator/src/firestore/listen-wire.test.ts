@@ -51,7 +51,7 @@ describe('the Listen stream', () => {
       return time ? [Number(time.seconds) * 1e6 + time.nanos / 1e3] : [];
     });
 
-  test("a target's index build delays later requests on the stream and counts as in flight", async (t) => {
+  test("while a Listen target's index is being built, later requests on the same stream wait", async (t) => {
     const [createTime, updateTime] = ['2020-01-01T00:00:00Z', '2020-01-01T00:00:00Z'];
     const rows = Array.from({ length: 1_000 }, (_, i) => ({
       name: name(`rows/${i}`),
@@ -80,7 +80,7 @@ describe('the Listen stream', () => {
     assert.equal(bed.server.inFlight(), 0);
   });
 
-  test('sends separate updates for each target of a stream, all at the same read time', async () => {
+  test('Listen sends separate updates for each target of a stream, all at the same read time', async () => {
     await commit(set('rows/a', 1));
     stream.send(documents(7, 'rows/a', 'rows/none', 'rows/a'));
     assert.deepEqual(await snapshot(), [
@@ -134,7 +134,7 @@ describe('the Listen stream', () => {
     assert.equal(bed.server.stats().listeners, 2);
   });
 
-  test('a target with `once` is removed as soon as it is current', async () => {
+  test('a Listen target with `once: true` is removed after its first complete snapshot', async () => {
     stream.send(query(1, {}, { once: true }));
     assert.deepEqual(await snapshot(), ['ADD 1', 'CURRENT 1', 'NO_CHANGE']);
     stream.send(query(2));

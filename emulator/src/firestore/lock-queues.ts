@@ -50,8 +50,8 @@ export function documentQueues(): DocumentQueues {
       for (const document of current) if (!newDocuments.has(document)) leave(request, document);
       for (const document of newDocuments) if (!current.has(document)) join(request, document);
       request.documents = documents;
-      // V8 links each outgrown hash table of a Map to the next table, so a long-lived Map retains every request until a
-      // full garbage collection.
+      // Replaces the Map when it is empty. V8 keeps a Map's old internal hash tables linked together, so a long-lived
+      // Map would retain every request until a full garbage collection.
       if (queues.size === 0) queues = new Map();
     },
     block(request) {

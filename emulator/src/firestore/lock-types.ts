@@ -1,6 +1,6 @@
 /**
- * Types of the lock table. An owner holds shared locks on everything it has read until it ends. Requests wait for
- * owners.
+ * Types of the lock table. An owner is a transaction or a single write. It holds shared locks on everything it has read
+ * until it ends, and other owners' conflicting requests wait for it.
  */
 
 export type Owner = {
@@ -45,8 +45,8 @@ export type Request = {
  */
 export type Attempt<R, C, T> = Readonly<{
   /**
-   * The range to read, known before the lookup. No other owner may hold an overlapping range or have requested one
-   * earlier.
+   * The query range to read, known before the documents are looked up. The request waits behind earlier requests that
+   * would write into this range.
    */
   range?: R;
   /** Returns the documents to lock and the range in which they were found. */

@@ -43,7 +43,7 @@ function plain() {
   return { shares, waiting, sharersOf, before, waitsFor };
 }
 
-test('random requests never cause a conflicting lock, a needless wait or a deadlock', async () => {
+test('random lock requests never cause conflicting locks, unnecessary waits or an unresolved deadlock', async () => {
   const documents = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1, maxLength: 3 });
   const step = fc.oneof(
     fc.record({ kind: fc.constant('look' as const), owner: fc.nat(7), documents }),

@@ -52,7 +52,7 @@ describe('the lock table', () => {
     assert.equal(locks.waiting(), 1);
   });
 
-  test('if two readers of a document both write it, the younger is aborted immediately', async () => {
+  test('if two transactions read a document and both write it, the newer is aborted immediately', async () => {
     const { log, owner, read, write } = party();
     const [older, younger] = [owner(1), owner(2)];
     await Promise.all([read(older, 'a'), read(younger, 'a')]);
@@ -62,7 +62,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read a', '2 read a', '2 aborted', '1 wrote a']);
   });
 
-  test('a retried owner takes exclusive locks for its reads, so it cannot lose a second conflict', async () => {
+  test('a retried transaction takes exclusive locks for its reads, so later readers wait for its commit', async () => {
     const { log, locks, read, write, owner } = party();
     const again = locks.owner(5, () => log.push('5 aborted'), { predecessor: undefined });
     const [first, later] = [owner(1), owner(6)];
@@ -101,7 +101,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read xyz', '4 wrote q', '2 wrote y', '3 read y']);
   });
 
-  test('a deadlock of three owners aborts only the youngest, immediately', async () => {
+  test('a deadlock of three transactions immediately aborts only the newest transaction', async () => {
     const { log, owner, read, write } = party();
     const [a, b, c] = [owner(1), owner(3), owner(2)];
     await Promise.all([read(a, 'a'), read(b, 'b'), read(c, 'c')]);
@@ -113,7 +113,7 @@ describe('the lock table', () => {
     assert.deepEqual(log.slice(3), ['3 aborted', '1 wrote b', '2 wrote a']);
   });
 
-  test('a lock holder skips ahead in a queue instead of aborting a waiter that holds no locks', async () => {
+  test('a transaction gets a lock ahead of a write that it already blocks, and neither is aborted', async () => {
     const { log, owner, read, write } = party();
     const holder = owner(1);
     await read(holder, 'a');
@@ -124,7 +124,7 @@ describe('the lock table', () => {
     assert.deepEqual(log, ['1 read a', '1 read b', '1 wrote ab', '2 wrote ab']);
   });
 
-  test('a cancelled or timed-out request leaves the queue and leaves no timer behind', async () => {
+  test('a cancelled or timed-out lock request is removed from the queue, and its timer is cleared', async () => {
     const clock = manualClock();
     const { log, locks, owner, read, write } = party(table(clock));
     const holder = owner(1);
@@ -143,7 +143,7 @@ describe('the lock table', () => {
     assert.deepEqual([locks.held(), locks.waiting(), clock.timers()], [0, 0, 0]);
   });
 
-  test("the lock table keeps working after an owner's onAbort callback throws", async () => {
+  test("the lock table keeps working after an aborted transaction's onAbort callback throws", async () => {
     const locks = table();
     const look = (documents: string) => ({ look: () => ({ documents: documents.split('') }), run: () => 0 });
     const change = (documents: string) => ({ ...look(documents), isLast: true });
@@ -166,7 +166,7 @@ describe('the lock table', () => {
     assert.equal(await waited, 0);
   });
 
-  test('N owners that read and write one document need at most N² lookups', async () => {
+  test('N transactions that contend for one document finish within N² lock attempts', async () => {
     let looks = 0;
     const run = async (count: number): Promise<number> => {
       looks = 0;

@@ -54,8 +54,8 @@ export function lockTable<R, C>(clock: Clock, rules: LockRules<R, C>): Locks<R, 
   const queues = documentQueues();
   const ranges = rangeLocks(rules, waiting);
   /**
-   * `changedOwners` holds the owners whose locks or waits changed since their waiters were last tried. `endedOwners` holds the
-   * owners that have ended.
+   * `changedOwners` holds the owners whose locks or waiting requests changed since the last retry pass. `endedOwners`
+   * holds the owners that have ended.
    */
   const changedOwners = new Set<Owner>();
   const endedOwners = new Set<Owner>();

@@ -69,7 +69,7 @@ describe('findNearest', () => {
     return docs.map((doc) => [doc.id, Math.round(doc.get('d.at') * 1e6) / 1e6]);
   };
 
-  test('sorts by each distance measure and skips documents without a vector of the same dimension', async () => {
+  test('findNearest sorts by each distance measure and skips documents without a same-sized vector', async () => {
     assert.deepEqual(await found(rows(), at(10, 'EUCLIDEAN')), [
       ['same', 0],
       ['near', 1],
@@ -93,7 +93,7 @@ describe('findNearest', () => {
     ]);
   });
 
-  test('applies the limit and the distance threshold, which is a minimum for DOT_PRODUCT', async () => {
+  test('findNearest applies its limit and distanceThreshold, which is a minimum for DOT_PRODUCT', async () => {
     assert.deepEqual(
       (await found(rows(), at(2, 'EUCLIDEAN'))).map(([id]) => id),
       ['same', 'near'],
@@ -104,7 +104,7 @@ describe('findNearest', () => {
     assert.deepEqual(await ids(at(10, 'DOT_PRODUCT', { distanceThreshold: 1 })), ['long', 'near', 'same']);
   });
 
-  test("searches only the documents that match the query's filters and scope", async () => {
+  test("findNearest searches only the documents that match the query's filters and collection", async () => {
     const ids = async (query: Query): Promise<readonly string[]> =>
       (await found(query, at(10, 'EUCLIDEAN'))).map(([id]) => id);
     assert.deepEqual(await ids(rows().where('color', '==', 'red')), ['near', 'far']);
@@ -120,7 +120,7 @@ describe('findNearest', () => {
     ]);
   });
 
-  test('returns distanceResultField only if the field mask includes it', async () => {
+  test('findNearest returns distanceResultField only if select() includes that field', async () => {
     const nearest = at(1, 'EUCLIDEAN', { distanceResultField: 'distance' });
     const data = async (query: Query): Promise<object | undefined> =>
       (await query.findNearest(nearest).get()).docs[0]?.data();
@@ -130,7 +130,7 @@ describe('findNearest', () => {
     assert.equal((await db.doc('rows/same').get()).get('distance'), undefined);
   });
 
-  test('in a transaction, a vector search blocks the write of a new neighbour until the commit', async () => {
+  test('a vector search in a transaction blocks the write of a matching document until the commit', async () => {
     const database = 'projects/test-project/databases/(default)';
     const [begun] = await bed.call('BeginTransaction', { database, options: { readWrite: {} } });
     const transaction = begun?.['transaction'];
@@ -186,7 +186,7 @@ describe('findNearest', () => {
   });
 });
 
-test('in enforce mode, a vector search without an index fails with the command that creates the index', async () => {
+test('if indexes are enforced, a vector search without an index fails with a gcloud command to create it', async () => {
   const indexes = [
     {
       collectionGroup: 'rows',

@@ -176,7 +176,7 @@ describe('a query', () => {
     assert.ok(matches.mock.callCount() < 20);
   });
 
-  test('two query ranges do not overlap if their collections or equality values differ', () => {
+  test("two queries' range locks do not overlap if their collections or equality filter values differ", () => {
     const range = (wire: Partial<WireQuery>) => rangeOf(parse(wire));
     const [one, two] = [field('key', 'EQUAL', 1), field('key', 'EQUAL', 2)];
     const both = {

@@ -225,7 +225,10 @@ function readIndexRange({ index, equal, bounds }: IndexRange, query: Query, coun
   return found;
 }
 
-/** The matches of a range on the index's first field are adjacent, so a binary search for their end replaces a test of each. */
+/**
+ * Reads the matches of a range filter on the index's first field. They are adjacent, so a binary search finds their end
+ * without testing each document.
+ */
 function readAdjacentMatches(index: Index, query: Query, first: Entry, count: number): readonly Entry[] {
   const isBefore = (entry: Entry): boolean => compareEntries(entry, first, query.orders) < 0;
   const [end] = index.from((entry) => isBefore(entry) || entryOf(entry.doc, query) !== undefined);

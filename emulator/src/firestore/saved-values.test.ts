@@ -67,7 +67,7 @@ const { fields } = fc.letrec<{ value: Value; fields: Record<string, Value>; elem
     .map((entries) => Object.fromEntries(entries)),
 }));
 
-test('fields of every type survive a JSON round trip exactly', () => {
+test('Firestore fields of every type are identical after they are saved to JSON and read back', () => {
   fc.assert(
     fc.property(fields, (given) => {
       const kept = checkFields(given as Record<string, WireValue>, 'fields');

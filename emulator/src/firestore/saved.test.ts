@@ -101,7 +101,7 @@ test('TTL policies delete loaded documents, including documents that expired bef
   assert.equal((await second.db.doc('sessions/never').get()).exists, true);
 });
 
-test('an onSnapshot listener recovers and sees the loaded documents', async (t) => {
+test('an onSnapshot listener reconnects after server.load() and receives the loaded documents', async (t) => {
   const bed = await bedOf(t, systemClock());
   const rooms = bed.db.collection('rooms');
   await rooms.doc('a').set({ n: 1 });
@@ -122,7 +122,7 @@ test('an onSnapshot listener recovers and sees the loaded documents', async (t) 
   assert.deepEqual(errors, []);
 });
 
-test('load rolls back transactions, fails waiting calls with UNAVAILABLE and cancels old timers', async (t) => {
+test('server.load() rolls back transactions, fails waiting calls with UNAVAILABLE and cancels timers', async (t) => {
   const clock = manualClock();
   const bed = await bedOf(t, clock, { ttl: [{ collectionGroup: 'rooms', field: 'until' }] });
   const empty = bed.server.save();
@@ -148,7 +148,7 @@ test('load rolls back transactions, fails waiting calls with UNAVAILABLE and can
   assert.equal((await bed.db.doc('rooms/one').get()).get('n'), 1, 'nothing of it was written');
 });
 
-test('the Firestore client retries a transaction that a load interrupted', async (t) => {
+test('the Firestore client retries a transaction that server.load() interrupted', async (t) => {
   const bed = await bedOf(t, systemClock());
   const doc = bed.db.doc('rooms/one');
   await doc.set({ n: 10 });
@@ -164,7 +164,7 @@ test('the Firestore client retries a transaction that a load interrupted', async
   assert.deepEqual([runs, (await doc.get()).get('n')], [2, 11]);
 });
 
-test('a read at a time before the load fails with UNIMPLEMENTED', async (t) => {
+test('a read with a readTime from before the last server.load() fails with UNIMPLEMENTED', async (t) => {
   const clock = manualClock();
   const bed = await bedOf(t, clock);
   await bed.db.doc('rooms/one').set({ n: 1 });
