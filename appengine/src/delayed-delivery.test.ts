@@ -77,6 +77,7 @@ test('B25, B29: a delayed message arrives after its delay, byte for byte, with i
       attributes: {
         name: 'Łódź 日本 🚀',
         dedupId: 'in/7',
+        originMessageId: '7',
         deliveredAfter: '2030-01-01T00:01:00.000Z',
         originPublishTime: '2030-01-01T00:00:00.000Z',
       },

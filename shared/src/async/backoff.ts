@@ -10,7 +10,7 @@ const MAX_DOUBLINGS = 60;
 export const pauseAfter = (failures: number, { minMs, maxMs }: BackoffRange): number =>
   Math.min(maxMs, minMs * 2 ** Math.min(Math.max(failures - 1, 0), MAX_DOUBLINGS));
 
-export type TransientRetryOptions = Readonly<{
+export type TransientRetryLimits = Readonly<{
   /** The monotonic time after which no further attempt starts. */
   until: number;
   signal: AbortSignal | undefined;
@@ -28,7 +28,7 @@ const RETRY_BACKOFF: BackoffRange = { minMs: 200, maxMs: 5_000 };
  */
 export async function retryTransient<Value>(
   clock: Clock,
-  { until, signal, isMomentary, random }: TransientRetryOptions,
+  { until, signal, isMomentary, random }: TransientRetryLimits,
   call: () => Promise<Value>,
 ): Promise<Value> {
   for (let failures = 1; ; failures += 1) {

@@ -2,7 +2,7 @@
  * The republisher's ledger transitions: scheduled → firing → delivered. A task publishes only after a transaction has
  * confirmed that its entry is current, so an earlier cancellation or replacement always wins.
  *
- * A crash after the publish leaves the entry in `createScheduleFiring`. When the lease expires, the message is published again with
+ * A crash after the publish leaves the entry in `firing`. When the lease expires, the message is published again with
  * the same `dedupId`.
  */
 import { randomUUID } from 'node:crypto';

@@ -48,7 +48,7 @@ import { composeDelayed, messageKey, warnOfDropped } from '../tasks/compose-dela
 import type { Delayed } from '../tasks/task-body.ts';
 import type { TaskQueue } from '../tasks/task-queue.ts';
 
-export type LedgerSchedulerOptions = Readonly<{
+export type LedgerSchedulerSettings = Readonly<{
   ledger: Ledger;
   clock: Clock;
   topic: string;
@@ -73,7 +73,7 @@ export type LedgerScheduler = (
 ) => Promise<Outcome>;
 
 /** The returned function passes on errors from the ledger, the payload store and the queue. */
-export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerOptions): LedgerScheduler {
+export function ledgerScheduler(queue: TaskQueue, options: LedgerSchedulerSettings): LedgerScheduler {
   const { ledger, clock, topic, payloads, newGeneration = randomUUID } = options;
   const maxTaskBytes = Math.min(options.maxTaskBytes, MAX_ENTRY_BYTES);
 

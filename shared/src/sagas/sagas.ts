@@ -110,7 +110,7 @@ export type Sagas = Readonly<{
   list(options?: SagaListOptions): Promise<SagaList>;
   /**
    * Cancels an instance. The result is `cancelling` if it will be compensated, `tooLate` if it will complete, and
-   * `sendOperatorCall` if the pivot's participant decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`. You can then
+   * `asked` if the pivot's participant decides. Rejects with `SAGA_NO_ANSWER` after `answerTimeout`. You can then
    * repeat the call with the same `call` ID.
    */
   cancel(saga: string, id: string, options?: CallOptions): Promise<CallAnswer>;

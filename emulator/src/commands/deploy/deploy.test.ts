@@ -85,7 +85,7 @@ test('--retire cannot accept a change of project, region, database or prefix', (
   }
 });
 
-test('adding a subscriber or removing its \\`once\\` option needs no --retire, and --retire is rejected', () => {
+test('adding a subscriber or removing its `once` option needs no --retire, and --retire is rejected', () => {
   const losses = lossesAfter({ subscribers: { billing: { ...BILLING, once: false }, audit: BILLING } });
   assert.deepEqual(losses, []);
   assert.throws(() => requireNoLoss(losses, ['billing']), /--retire billing matches nothing/);

@@ -59,7 +59,7 @@ begin
   return answer;
 end $$`;
 
-/** Whether the settlement `schema` ends the job in row `t`. */
+/** Whether the settlement `s` ends the job in row `t`. */
 const ENDS_JOB_SQL = `(s.ending in ('done', 'dead', 'cancelled') or t.cancel_asked
   or (s.ending = 'failed' and s.counts and t.attempts >= t.max_attempts))`;
 
