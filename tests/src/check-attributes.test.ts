@@ -38,7 +38,7 @@ const MISSPELT = [
   'Cancel',
 ];
 
-test('passes a misspelled attribute through unchanged and logs a warning that names it', async () => {
+test('checkAttributes passes a misspelled attribute through unchanged and logs a warning that names it', async () => {
   for (const name of MISSPELT) {
     const { deliver, passed, names } = world({ applied: ['later', 'inOrder'] });
     assert.deepEqual(await deliver({ [name]: 'x' }), ack());
@@ -46,7 +46,7 @@ test('passes a misspelled attribute through unchanged and logs a warning that na
   }
 });
 
-test("does not warn about valid library attributes or the publisher's custom attributes", async () => {
+test("checkAttributes does not warn about valid library attributes or the publisher's custom attributes", async () => {
   const { deliver, names } = world({ applied: ['later', 'inOrder'] });
   await deliver({ dedupId: 'a', delay: '5', tenant: 'x', relay: '1', deduplicationId: 'y', sequences: '1' });
   await deliver({ sequence: '1', sequenceKey: 'k', sequenceEpoch: 'e', 'ce-id': '1' });
@@ -54,7 +54,7 @@ test("does not warn about valid library attributes or the publisher's custom att
   assert.deepEqual(names(), []);
 });
 
-test('warns about an attribute that no stage applies, unless an earlier function applied it', async () => {
+test('checkAttributes warns about a delay or sequence attribute that no middleware has applied', async () => {
   const { deliver, passed, names } = world();
   for (const attributes of [
     { delay: '60' },
@@ -69,14 +69,14 @@ test('warns about an attribute that no stage applies, unless an earlier function
   assert.deepEqual(names(), ['delay', 'deliverAt', 'sequence']);
 });
 
-test('warns about a message without a sequence if expectsSequence is set', async () => {
+test('checkAttributes warns about a message without a sequence attribute if expectsSequence is set', async () => {
   const { deliver, names } = world({ applied: ['inOrder'], expectsSequence: true });
   await deliver({ sequence: '1' });
   await deliver({ tenant: 'a' });
   assert.deepEqual(names(), ['sequence']);
 });
 
-test('logs at most one warning per minute for each attribute name', async () => {
+test('checkAttributes logs at most one warning per minute for each attribute name', async () => {
   const { clock, deliver, names } = world();
   for (let second = 0; second < 119; second += 1) {
     await deliver({ dedupID: 'x', Delay: '1' });

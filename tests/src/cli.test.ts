@@ -57,7 +57,7 @@ suite('the streams command on the local stack', () => {
       });
     });
 
-  test('lists and resumes a blocked stream, then skips its message and publishes a dead letter', async () => {
+  test('the streams command lists and resumes a blocked stream, and skips and dead-letters its message', async () => {
     const firestore = new Firestore({ projectId: PROJECT });
     const pubsub = new PubSub({ projectId: PROJECT });
     const [topic] = await pubsub.createTopic('dead-letters');
@@ -114,7 +114,7 @@ suite('the streams command on the local stack', () => {
     await firestore.terminate();
   });
 
-  test('prints a one-line error, and exits with 1 for a failure and 2 for a usage error', async () => {
+  test('the streams command prints a one-line error, and exits with 1 for a failure and 2 for a usage error', async () => {
     const unknown = await run('streams', 'inspect', 'unknown', '--source', 's');
     assert.deepEqual([unknown.code, unknown.out], [1, '']);
     assert.match(unknown.err, /^error: .*\(STREAM_UNKNOWN\)\n$/);
@@ -123,7 +123,7 @@ suite('the streams command on the local stack', () => {
   });
 });
 
-test('prints only a one-line error if Firestore is unreachable', async () => {
+test('streams list prints only a one-line error if Firestore is unreachable', async () => {
   const env = {
     PATH: process.env['PATH'],
     METADATA_SERVER_DETECTION: 'none',

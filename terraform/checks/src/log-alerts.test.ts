@@ -306,7 +306,7 @@ test('a blocked stream raises an alert in fifo and pipeline functions', async ()
     assert.deepEqual(await alertsOf(onCloudRun(service), poison('block')), ['blocked']);
 });
 
-test('the subscribers alert matches operator events from user programs, but not from functions', async () => {
+test('the "subscribers" alert fires for a blocked stream or parked saga in user code, not in a function', async () => {
   const ofStack = filtersOf((await readPlan('stack')).resources);
   for (const line of [poison('block'), oldGap, passed('permanent'), sagaLine('parked')]) {
     assert.deepEqual(await alertsOf({ type: 'k8s_container' }, line, ofStack), ['subscribers']);
@@ -333,7 +333,7 @@ test('a stalled stream raises an alert, in a function and in any other program',
     assert.deepEqual(await alertsOf(resource, timedOut), ['stalled']);
 });
 
-test('an old gap raises an alert', async () => {
+test('a stream that waits longer than its gap timeout for a missing message raises the "gaps" alert', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), oldGap), ['gaps']);
 });
 
@@ -355,7 +355,7 @@ test('a transient outbox publish failure raises no alert', async () => {
     assert.deepEqual(await alertsOf(onCloudRun('ledger-fifo'), passed('refused', slot)), []);
 });
 
-test('a parked saga raises an alert, but a replaced timer does not', async () => {
+test('a parked saga raises an alert, but a saga timer that the sweep replaced does not', async () => {
   assert.deepEqual(await alertsOf(onCloudRun('order-sagas'), sagaLine('parked')), ['parked']);
   assert.deepEqual(await alertsOf(onCloudRun('order-sagas'), sagaLine('woken')), []);
   assert.deepEqual(await alertsOf(onCloudRun('payments-pipe'), sagaLine('parked')), []);

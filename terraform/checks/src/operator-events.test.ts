@@ -53,7 +53,7 @@ const alertsOfPlan = async (name: string) =>
 
 const OWN_PROGRAM = { type: 'k8s_container' };
 
-test('every event in NEEDS_NO_ALERT is listed as an error in the reference', () => {
+test('every event that is exempt from alerts is listed as an error in docs/reference.md', () => {
   assert.deepEqual(
     Object.keys(NEEDS_NO_ALERT).filter((event) => !errors.includes(event)),
     [],
@@ -61,18 +61,18 @@ test('every event in NEEDS_NO_ALERT is listed as an error in the reference', () 
 });
 
 for (const name of ['complete', 'redis', 'stack'] as const) {
-  test(`the plan "${name}" has an alert for every operator event of a user's program`, async () => {
+  test(`the Terraform plan "${name}" has an alert for each application log event that needs an operator`, async () => {
     assert.deepEqual(eventsWithoutAlert(await alertsOfPlan(name), OWN_PROGRAM), []);
   });
 }
 
-test('a function with streams and an outbox has an alert for every operator event that it can log', async () => {
+test('a fifo function with an outbox has an alert for each of its log events that needs an operator', async () => {
   const fifo = { type: 'cloud_run_revision', labels: { service_name: 'ledger-fifo' } };
   const facts = await alertsOfPlan('redis');
   assert.deepEqual(eventsWithoutAlert(facts, fifo), ['saga_parked']);
 });
 
-test("the gcloud script creates an alert for every operator event of a user's program", async () => {
+test('gcloud.sh creates an alert for each application log event that needs an operator', async () => {
   const flags = '--project demo-project --region europe-west1 --dry-run --function once:dedup:orders:unique';
   const script = fileURLToPath(new URL('deploy/gcloud.sh', ROOT));
   const { stdout } = await promisify(execFile)('bash', [script, ...flags.split(' ')]);

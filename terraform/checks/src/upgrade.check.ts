@@ -72,20 +72,22 @@ const skip = needsProvider.skip || (!hasReleases && 'this clone lacks the commit
 test('Terraform is installed, and the clone has the release commits', { skip }, () => {});
 
 // The cases run concurrently, because an apply mostly waits.
-describe('a deployment of an earlier release updates without losing data:', {
+describe('upgrading a deployment of an earlier release', {
   skip,
   concurrency: true,
 }, () => {
-  test('the `init` config file, deployed with commit cd87276a', async (t) =>
+  test("upgrading the init config file's deployment from commit cd87276a loses no data", async (t) =>
     upgradeStack(t, 'cd87276a', INIT_FILE));
 
-  test('every kind of function and Desk, deployed with commit cd87276a', fullOnly, async (t) =>
-    upgradeStack(t, 'cd87276a', COMPLETE_FILE),
+  test(
+    'upgrading a deployment of every function kind and Desk from commit cd87276a loses no data',
+    fullOnly,
+    async (t) => upgradeStack(t, 'cd87276a', COMPLETE_FILE),
   );
 
   for (const [commit, names] of Object.entries(EXAMPLES)) {
     for (const name of names) {
-      test(`the example ${name}, deployed with commit ${commit}`, fullOnly, async (t) => {
+      test(`upgrading the example ${name} from commit ${commit} loses no data`, fullOnly, async (t) => {
         const actions = await upgradeExample(commit, name);
         t.diagnostic(
           [`${actions.length} changes`, ...actions.filter((line) => line.includes('delete'))].join('\n'),

@@ -94,7 +94,7 @@ test('Desk looks up, skips and relaunches the messages of a subscriber', async (
   assert.deepEqual(seen.toSorted(), ['paid', 'poison', 'repaired', 'second']);
 });
 
-test("Desk shows a failing handler's error, an unread return subscription and the project's database", async (t) => {
+test("Desk's overview reports a failing handler, an unread return subscription and an unreachable database", async (t) => {
   // Nothing listens at this address. Desk's failed connection proves that it received the variable.
   const DATABASE_URL = 'postgresql://127.0.0.1:1/shop';
   const dev = await startDev('subscribers:\n  billing: { topic: orders }\n  unread: { topic: other }\n', {

@@ -91,7 +91,7 @@ test("a delay follows the stack's clock, even if published right after the clock
   assert.deepEqual(app.problems, []);
 });
 
-test('deduplication, cancellation and large payloads work for messages from the return topic', async (t) => {
+test('a subscriber with `later` deduplicates and cancels delayed messages, and delivers a 300 KB message', async (t) => {
   const app = open(t);
   const seen: string[] = [];
   app.subscribe('reminders', (message) => seen.push(message.json()));
@@ -109,7 +109,7 @@ test('deduplication, cancellation and large payloads work for messages from the 
   assert.deepEqual(seen.toSorted(), ['kept', 'once', large]);
 });
 
-test('a handler that returns acks, one that throws retries, and a PermanentError dead-letters', async (t) => {
+test('a message is acked if its handler returns, retried if it throws, and dead-lettered on PermanentError', async (t) => {
   const app = open(t);
   const calls: string[] = [];
   app.subscribe('outcomes', (message) => {
@@ -159,7 +159,7 @@ test("a stream retries a failed message, and onPoison: 'skip' skips a message th
   assert.deepEqual(calls, [1, 2, 2, 4]);
 });
 
-test('a duplicate, a delay and a shuffled stream survive a SIGKILL inside the handler', async (t) => {
+test('a restarted subscriber keeps deduplication, delays and ordering after a SIGKILL in its handler', async (t) => {
   const app = open(t);
   const publishStep = (sequence: number) =>
     app.publish('killed', `step ${sequence}`, { sequenceKey: 'a', sequence });
@@ -224,7 +224,7 @@ test('the default log under dev is plain text with full stack traces and no depr
   assert.doesNotMatch(log(), /order_halted|"severity"/);
 });
 
-test('a publish to a missing topic says where to declare it', async (t) => {
+test('publishing to a missing topic fails with an error that explains where to declare the topic', async (t) => {
   await assert.rejects(open(t).publish('typo', {}), {
     name: 'TransientError',
     message: /typo.*under "topics" in pubsub-guarantees\.yaml/,
@@ -306,7 +306,7 @@ test('the sweeps recover a schedule and a saga timer from a purged queue', async
   assert.deepEqual(seen, ['recovered']);
 });
 
-test('the example runs a three-step saga and a compensation in at most 35 lines', async (t) => {
+test('the saga example has at most 35 lines, completes one saga and compensates another', async (t) => {
   const file = join(EXAMPLE, 'saga.ts');
   const source = await readFile(file, 'utf8');
   assert.ok(source.trimEnd().split('\n').length <= 35);

@@ -28,7 +28,7 @@ subscribers:
 
 const { dev } = await startSuite(CONFIG);
 
-test('selectors read the dedupId and delay from the body, and the delay applies only once', async (t) => {
+test('the select option reads the dedupId and delay from the message body, and the delay applies only once', async (t) => {
   const app = open(t);
   const seen: string[] = [];
   app.subscribe('selecting', (message) => seen.push(message.text()));
@@ -47,7 +47,7 @@ test('selectors read the dedupId and delay from the body, and the delay applies 
   assert.deepEqual(seen.toSorted(), [second, first]);
 });
 
-test('selectors order messages separately for each composite sequence key', async (t) => {
+test('the select option builds a sequence key from two body fields, and each key is ordered separately', async (t) => {
   const app = open(t);
   const seen: Record<string, number[]> = { 1: [], 2: [] };
   app.subscribe('ordering', (message) => {
@@ -104,7 +104,7 @@ test('the latest option skips older and repeated versions', async (t) => {
   assert.deepEqual(seen, [2, 10]);
 });
 
-test('a selector in code can be a function', async (t) => {
+test('select.dedupId can be a function if the subscriber is configured in code', async (t) => {
   const select = { dedupId: ({ data }: { data: Buffer }) => data.toString().split(',')[0] };
   const coded = { once: true, select };
   const app = open(t, { subscribers: { coded } });
@@ -159,7 +159,7 @@ test('close() handles a partly filled batch and acknowledges its messages', asyn
   await settled();
 });
 
-test('messages with an orderingKey log only one warning', async (t) => {
+test('a subscriber logs only one warning for several messages that have an orderingKey', async (t) => {
   const app = open(t);
   app.subscribe('keyed', () => {});
   for (const step of [1, 2]) await app.publish('keyed', step, { orderingKey: 'row-7' });
@@ -167,7 +167,7 @@ test('messages with an orderingKey log only one warning', async (t) => {
   assert.equal(app.problems.filter((text) => text.includes('orderingKey')).length, 1);
 });
 
-test('concurrency and handlerTimeout also apply to the retries of streams', async (t) => {
+test('concurrency and handlerTimeout also apply when failed ordered messages are retried', async (t) => {
   const app = open(t);
   const failed = new Set<string>();
   const timeLeft: number[] = [];

@@ -25,7 +25,7 @@ async function signalled(t: TestContext, signal: NodeJS.Signals, ...parts: reado
 }
 
 for (const version of ['signal-exit-3', 'signal-exit-4']) {
-  test(`SIGTERM drains and ends a process that also uses ${version}`, async (t) => {
+  test(`SIGTERM shuts down gracefully in a process that also uses the ${version} package`, async (t) => {
     const { child, result } = await signalled(t, 'SIGTERM', version);
     child.kill('SIGUSR2');
     assert.deepEqual(await result(), ['SIGTERM', 'draining', 'drained']);
@@ -44,19 +44,19 @@ test('SIGINT drains the process and ignores a second SIGINT in the same tick', a
   assert.deepEqual(await result(), ['SIGINT', 'draining', 'drained']);
 });
 
-test('a later SIGINT ends the process without waiting for the drain', async (t) => {
+test('a second SIGINT during a graceful shutdown ends the process immediately', async (t) => {
   const { child, result } = await signalled(t, 'SIGINT');
   await until(() => !child.kill('SIGINT'), 'the process to end', 100);
   assert.deepEqual(await result(), ['SIGINT', 'draining']);
 });
 
-test('SIGINT does not start a drain if the program has its own SIGINT listener', async (t) => {
+test('SIGINT does not start a graceful shutdown if the program has its own SIGINT listener', async (t) => {
   const { child, result } = await signalled(t, 'SIGINT', 'own-sigint');
   child.kill('SIGKILL');
   assert.deepEqual(await result(), ['SIGKILL', 'own']);
 });
 
-test("a SIGINT that the program's listener raises again drains and ends the process", async (t) => {
+test("the process shuts down gracefully if the program's own listener raises SIGINT again", async (t) => {
   const { child, result } = await signalled(t, 'SIGINT', 'raises-again');
   child.kill('SIGUSR2');
   assert.deepEqual(await result(), ['SIGINT', 'draining', 'drained']);

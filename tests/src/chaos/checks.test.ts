@@ -11,7 +11,7 @@ const stop = (pid: number, fromMs: number, untilMs: number) => ({ kind: 'stop', 
 const isExpected = (faults: readonly ProcessFault[], lapsed = runs): boolean =>
   isExpectedDeath({ id: '1', reason: 'CRASHED', lapses: attributeFaults(lapsed, faults) });
 
-test('a dead job is expected only if each of its three runs was hit by a separate process fault', () => {
+test('the chaos check accepts a dead job only if a separate process fault hit each of its three runs', () => {
   const two = [stop(1, 1, 2), stop(2, 21, 22)];
   assert.equal(isExpected([...two, stop(2, 41, 42)]), true);
   assert.equal(isExpected([...two, stop(3, 41, 42)]), false, 'another process');

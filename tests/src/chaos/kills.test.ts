@@ -10,7 +10,7 @@ const skip = (postgresBinaries().length === 0 || !hasMongod()) && 'needs postgre
 const failedChecks = (evidence: Evidence) =>
   Object.entries(judge(evidence)).filter(([, violations]) => violations.length > 0);
 
-test('jobs, outbox and sagas survive a short chaos run, and each check can fail', {
+test('jobs, the outbox and sagas keep their guarantees in a short chaos run', {
   skip,
   timeout: 600_000,
 }, async (t) => {

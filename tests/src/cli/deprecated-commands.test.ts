@@ -56,7 +56,7 @@ async function orders(command: string, more: Readonly<Record<string, string>> = 
 const runProcess = (command: string): Promise<{ stdout: string; stderr: string }> =>
   promisify(execFile)(process.execPath, [BIN, ...command.split(' ')], { env, timeout: 240_000 });
 
-test('orders lists, inspects and resumes a stream by its key, with the states halted and ready', async () => {
+test('the deprecated orders command lists, inspects and resumes a stream, using the old state names', async () => {
   await deliver('one', 'sub', 1);
   assert.match(
     await orders('list --state halted --consumer one'),
@@ -77,14 +77,14 @@ test('orders lists, inspects and resumes a stream by its key, with the states ha
   assert.match(await orders('list --state ready --consumer one --json'), /"key":"k".*"state":"ready"/);
 });
 
-test('orders skips a gap in a stream with consumer scope', async () => {
+test('the deprecated "orders skip" command skips missing sequence numbers in a consumer-scoped stream', async () => {
   await deliver('two', '', 3);
   assert.equal(await orders('skip k 2 --consumer two --json'), '{"key":"k","number":2,"skipped":true}');
   assert.equal((await streams.inspect({ consumer: 'two', key: 'k' }))?.last, 2);
   await assert.rejects(orders('inspect other --consumer two'), { code: 'STREAM_UNKNOWN' });
 });
 
-test('orders rejects a key that exists in several sources, unless SOURCE_SUBSCRIPTION chooses one', async () => {
+test('"orders skip" requires SOURCE_SUBSCRIPTION if the key exists in several subscriptions', async () => {
   const [first = '', second = ''] = ['first', 'second'].map(
     (id) => `projects/demo-project/subscriptions/${id}`,
   );
@@ -99,7 +99,7 @@ test('orders rejects a key that exists in several sources, unless SOURCE_SUBSCRI
   assert.deepEqual([await lastOf(first), await lastOf(second)], [0, 2]);
 });
 
-test('each command name accepts only its own state names', async () => {
+test('"orders list" rejects --state blocked, and "streams list" rejects the old --state halted', async () => {
   await assert.rejects(orders('list --state blocked --consumer c'), /Expected: any, waiting, halted, ready/);
   assert.throws(
     () => readCommandLine(['streams', 'list', '--state', 'halted'], env),
@@ -107,7 +107,7 @@ test('each command name accepts only its own state names', async () => {
   );
 });
 
-test('outbox troubled lists blocked streams, and warns on standard error', async () => {
+test('the deprecated "outbox troubled" command lists blocked streams and prints a deprecation warning', async () => {
   const store = firestoreOutbox(firestore);
   await firestore.runTransaction(async (transaction) =>
     (await outbox(store).reserve(transaction, { sequenceKey: 'k' })).add(message('bad')),

@@ -92,7 +92,7 @@ suite('erase', () => {
     });
   }
 
-  test('latest accepts an older version after erase --latest-key', async () => {
+  test('the latest middleware accepts an older version after erase --latest-key', async () => {
     const stage = latest(firestoreLatest(firestore), { key: () => 'anna', version: 'body:' });
     const handler = compose(async () => ack(), [stage]);
     const send = (text: string) =>

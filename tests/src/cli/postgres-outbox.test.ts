@@ -96,7 +96,9 @@ test('the relay does not start on a schema without tables', { skip }, async (t) 
   assert.match(output, /^error: .*migrate/);
 });
 
-test('the commands and Desk show and unblock a Postgres outbox', { skip }, async (t) => {
+test('the outbox commands and Desk can list and unblock the failed rows of a Postgres outbox', {
+  skip,
+}, async (t) => {
   const { url, store, write } = await openOutbox(t, server!);
   await Promise.all([write('bad', 'order-1'), write('bad', 'order-2'), write('bad')]);
   const rejecting = { publish: () => Promise.reject(new PermanentError('LIMIT_EXCEEDED', 'too large')) };
@@ -119,7 +121,9 @@ test('the commands and Desk show and unblock a Postgres outbox', { skip }, async
   assert.deepEqual(await store.listFailures(10), { streams: [], rows: [] });
 });
 
-test('a stream that is being retried is listed, and skipped only by its number', { skip }, async (t) => {
+test('outbox list shows a stream whose publish is being retried, and skip requires its sequence number', {
+  skip,
+}, async (t) => {
   const { url, store, write } = await openOutbox(t, server!);
   for (const text of ['lost', 'next']) await write(text, 'o1');
   const published: string[] = [];
@@ -151,7 +155,9 @@ test('a stream that is being retried is listed, and skipped only by its number',
   assert.deepEqual(published, ['next']);
 });
 
-test('the relay names the grant that its role lacks', { skip }, async (t) => {
+test('outbox relay suggests "outbox migrate --grant" if its Postgres role lacks privileges', {
+  skip,
+}, async (t) => {
   const { url, pool } = await openOutbox(t, server!);
   await pool.query('create role stranger login');
   const stranger = Object.assign(new URL(url), { username: 'stranger' }).href;

@@ -49,7 +49,7 @@ suite('outbox commands', () => {
       });
     });
 
-  test('lists, resumes and skips a blocked stream, and reopens a failed row', async () => {
+  test('the outbox commands list, resume and skip a blocked stream, and reopen a failed row', async () => {
     const places = { rows: 'mine-outbox-rows', streams: 'mine-outbox-streams', counters: 'mine-counters' };
     const store = firestoreOutbox(firestore, { ...places, scope: 'shop' });
     const published: string[] = [];

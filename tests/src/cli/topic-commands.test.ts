@@ -107,7 +107,7 @@ test('tail prints published messages and leaves no subscription behind', async (
   assert.equal(await project.countSubscriptions(), 0);
 });
 
-test('publish and tail say what to do about an unknown topic, a stopped stack and no stack', async (t) => {
+test('publish and tail explain how to fix an unknown topic, or a local stack that is not running', async (t) => {
   const project = await startProject(t);
   const fails = async (line: string, message: RegExp, input?: string): Promise<void> => {
     const { code, out, err } = await project.run(line, input);

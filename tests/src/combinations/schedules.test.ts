@@ -34,7 +34,7 @@ const EXPECTED_FACTS = [
   'resent: unordered',
 ];
 
-test('only the cases that the config model rejects or warns about are skipped', () => {
+test('only option combinations that the config model rejects or warns about are left untested', () => {
   const { accepted, warned, rejected } = generateCases();
   const counts = { accepted: accepted.length, warned: warned.length, rejected: rejected.length };
   assert.deepEqual(counts, { accepted: 629, warned: 106, rejected: 25 });

@@ -64,7 +64,7 @@ test('the Redis eviction checks accept a clock as the second argument and time o
   }
 });
 
-test('an inbox with an outbox name keeps its rows in NAME-rows', async () => {
+test('firestoreInbox with the deprecated string option outbox: NAME stores its rows in NAME-rows', async () => {
   const store = firestoreInbox(firestore, { outbox: 'shop-outbox', timeout: '30s' });
   const publisher = memoryPublisher();
   publisher.failOn(1, 'refused');

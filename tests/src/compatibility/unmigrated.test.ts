@@ -202,7 +202,7 @@ test('the error for an unmigrated schedule or outbox row names the upgrade comma
   );
 });
 
-test('the checks for unmigrated data make five queries per process if there is none', async (t) => {
+test('the checks for unmigrated data cost only five queries per process if all data is migrated', async (t) => {
   const { firestore, stores, advance, deliver, deliverOnce } = await open(t, NOTHING);
   const checkAll = () =>
     Promise.all(
@@ -248,7 +248,7 @@ test('a failed check for unmigrated data causes a retry and is not cached as a p
   assert.equal(await world.deliverOnce('inbox-unpublished'), WAITS);
 });
 
-test('an application collection with the name of the old inbox is not reported', async (t) => {
+test('an application collection that is named like the old inbox is not reported as unmigrated', async (t) => {
   const { firestore } = await open(t, NOTHING);
   await firestore.doc('orders/17').set({ v: 1, key: 'k' });
   assert.equal(await findUnmigrated(firestoreOutbox(firestore, { rows: 'orders-rows' })), undefined);

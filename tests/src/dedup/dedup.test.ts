@@ -32,7 +32,7 @@ const errorOf = (outcome: Outcome): unknown => (outcome.kind === 'ack' ? undefin
 const done: Handler = async () => ack();
 
 describe('dedup', () => {
-  test('handles a new message and acks its duplicate without running the handler', async () => {
+  test('dedup handles a new message and acks its duplicate without running the handler', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     assert.deepEqual(await deliver(aMessage('1'), aContext(clock)), ack('handled'));
@@ -41,7 +41,7 @@ describe('dedup', () => {
     assert.equal(clock.pending(), 0, 'no timer is left behind');
   });
 
-  test('treats two message IDs with the same dedupId as duplicates', async () => {
+  test('dedup treats two messages with different IDs and the same dedupId as duplicates', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     await deliver(aMessage('1', { dedupId: 'order-1' }), aContext(clock));
@@ -50,7 +50,7 @@ describe('dedup', () => {
     assert.equal(runs(), 2);
   });
 
-  test('gives the handler an abort signal and a fencing token that increases with every claim', async () => {
+  test('dedup gives the handler an abort signal and a fencing token that increases with every claim', async () => {
     const clock = virtualClock();
     const tokens: bigint[] = [];
     const { deliver } = worker(clock, memoryClaims({ clock }), async (_message, context) => {
@@ -72,7 +72,7 @@ describe('dedup', () => {
     assert.equal(runs(), 0);
   });
 
-  test('dead-letters a message whose dedupId contains an unpaired surrogate', async () => {
+  test('dedup dead-letters a message whose dedupId contains an unpaired surrogate', async () => {
     const clock = virtualClock();
     const { deliver, runs } = worker(clock, memoryClaims({ clock }), done);
     for (const dedupId of ['order \ud800', 'order \udc00', '\udc00\ud800']) {
@@ -84,7 +84,7 @@ describe('dedup', () => {
     assert.equal(runs(), 1);
   });
 
-  test('skips the handler and releases the claim if less than minimumHandlerTime remains', async () => {
+  test('dedup skips the handler and releases the claim if less than minimumHandlerTime remains', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const { deliver, runs } = worker(clock, store, done);
@@ -96,7 +96,7 @@ describe('dedup', () => {
     assert.equal(clock.monotonic(), 0, 'at once');
   });
 
-  test('skips the handler and leaves no claim if the delivery is already aborted', async () => {
+  test('dedup skips the handler and leaves no claim if the delivery is already aborted', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const { deliver, runs } = worker(clock, store, done);
@@ -107,7 +107,7 @@ describe('dedup', () => {
     assert.equal(clock.monotonic(), 0, 'at once');
   });
 
-  test('releases the claim immediately if the handler retries, dead-letters or throws', async () => {
+  test('dedup releases the claim immediately if the handler retries, dead-letters or throws', async () => {
     const outcomes: Handler[] = [
       async () => retry(new Error('not now')),
       async () => deadLetter(new PermanentError('BAD', 'never')),
@@ -123,7 +123,7 @@ describe('dedup', () => {
     }
   });
 
-  test('a conflict follows the onConflict option, and its error names both message IDs', async () => {
+  test('a reused dedupId with different data is dead-lettered, acked or handled, according to onConflict', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     await worker(clock, store, done).deliver(aMessage('1', { dedupId: 'd', text: 'A' }), aContext(clock));
@@ -141,7 +141,7 @@ describe('dedup', () => {
     assert.deepEqual(await byPolicy('process'), [ack(), 1]);
   });
 
-  test('rejects invalid options with an error that names the option', () => {
+  test('dedup rejects invalid options with an error that names the option', () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const refused: [Partial<DedupOptions>, RegExp][] = [
@@ -164,7 +164,7 @@ describe('dedup', () => {
     }
   });
 
-  test('fails with NOT_PUBLISHED if the handler returns messages that no stage publishes', async () => {
+  test('dedup fails with NOT_PUBLISHED if the handler returns messages that no middleware publishes', async () => {
     const clock = virtualClock();
     const { deliver } = worker(clock, memoryClaims({ clock }), async () =>
       ack('handled', [{ topic: 't', data: Buffer.from('x'), attributes: {} }]),
@@ -173,7 +173,7 @@ describe('dedup', () => {
     assert.equal(codeOf(errorOf(outcome)), 'NOT_PUBLISHED');
   });
 
-  test("retries if the store is down, or runs as a possible duplicate with onStoreUnavailable: 'process'", async () => {
+  test("dedup retries if the store is down, but runs the handler with onStoreUnavailable: 'process'", async () => {
     const clock = virtualClock();
     const store = documentClaims(
       faultyDocuments(memoryDocuments({ clock }), clock, () => ({ kind: 'refused' })),
@@ -197,7 +197,7 @@ describe('dedup', () => {
     assert.deepEqual(marks, [true]);
   });
 
-  test('fails with STORE_UNAVAILABLE after five seconds if the store hangs', async () => {
+  test('dedup fails with STORE_UNAVAILABLE after five seconds if the store hangs', async () => {
     const clock = virtualClock();
     const never = faultyDocuments(memoryDocuments({ clock }), clock, () => ({
       kind: 'none',
@@ -209,7 +209,7 @@ describe('dedup', () => {
     assert.equal(clock.monotonic(), 5_000);
   });
 
-  test('handles a message whose record is unrecognised, and logs dedup_unrecognised and dedup_foreign', async () => {
+  test('dedup runs the handler and logs dedup_unrecognised if the stored claim has an unknown format', async () => {
     const clock = virtualClock();
     const log = memoryLog();
     const unrecognised: ClaimStore = {
@@ -222,7 +222,7 @@ describe('dedup', () => {
     assert.deepEqual(log.events(), ['dedup_unrecognised', 'dedup_foreign']);
   });
 
-  test('tries a completion with an unknown outcome three times and does not release the claim', async () => {
+  test('dedup tries three times to mark a message as done, and keeps the claim if the result stays unknown', async () => {
     const clock = virtualClock();
     let completions = 0;
     let releases = 0;
@@ -262,7 +262,7 @@ describe("waiting for another delivery's claim", () => {
       return ack();
     };
 
-  test('duplicates of a running message share one poll and are acked when it completes', async () => {
+  test('duplicates of a running message share one polling loop and are acked when its handler completes', async () => {
     const clock = virtualClock();
     const documents = faultyDocuments(memoryDocuments({ clock }), clock, () => undefined);
     const store = documentClaims(documents, clock, 5_000);
@@ -302,7 +302,7 @@ describe("waiting for another delivery's claim", () => {
     assert.deepEqual(await clock.until(running), ack());
   });
 
-  test('duplicates that share a poll are not acked until one of them completes the message', async () => {
+  test('waiting duplicates are not acked until a delivery has completed the message', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const after =
@@ -344,7 +344,7 @@ describe("waiting for another delivery's claim", () => {
     assert.ok(documents.calls.length <= 50, `${documents.calls.length} reads`);
   });
 
-  test('does not run the handler if the machine was suspended for a whole lease while claiming', async () => {
+  test('dedup does not run the handler if the machine was suspended for a whole lease while claiming', async () => {
     const clock = virtualClock();
     const inner = memoryClaims({ clock });
     const store: ClaimStore = {
@@ -379,7 +379,7 @@ describe("waiting for another delivery's claim", () => {
     assert.deepEqual(await clock.until(waiting), ack());
   });
 
-  test('another waiting duplicate takes over the shared poll when the polling delivery times out', async () => {
+  test('if the duplicate that polls the store times out, another waiting duplicate continues polling', async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const running = worker(clock, store, slow(clock, 20_000)).deliver(aMessage('1'), aContext(clock));
@@ -391,7 +391,7 @@ describe("waiting for another delivery's claim", () => {
     assert.deepEqual(await clock.until(Promise.all([running, long])), [ack(), ack('duplicate')]);
   });
 
-  test('a waiting duplicate with different data gets a conflict even if it shares a poll', async () => {
+  test("a waiting duplicate with different data is dead-lettered, even if it shares another's polling loop", async () => {
     const clock = virtualClock();
     const store = memoryClaims({ clock });
     const message = (id: string, text: string) => aMessage(id, { dedupId: 'd', text });

@@ -149,7 +149,7 @@ test('the inbox adds two commits for a new message, and one commit and one read 
   assert.deepEqual(calls, { batchGetDocuments: 2, commit: 3 });
 });
 
-test('outgoing messages cost one extra commit, or one extra query for a duplicate', async (t) => {
+test("publishing an inbox handler's messages costs one extra commit, and one extra query per duplicate", async (t) => {
   const publisher = memoryPublisher();
   const message = { topic: 'out', data: Buffer.from('x'), attributes: {} };
   const { deliver, calls } = await bank(t, {

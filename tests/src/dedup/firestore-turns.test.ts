@@ -77,13 +77,13 @@ test('writes in one event loop turn are batched, and each succeeds or fails inde
   assert.deepEqual(calls(), { BatchWrite: 1, BatchGetDocuments: 1 });
 });
 
-test('only the first of several creates of one document in the same turn succeeds', async (t) => {
+test('only the first of several concurrent creates of one document succeeds', async (t) => {
   const { turns } = await bed(t);
   const settled = await Promise.allSettled([1, 2, 3].map((n) => turns.create('same', { n })));
   assert.deepEqual(endings(settled), ['ok', 'refused', 'refused']);
 });
 
-test('1,200 writes and reads in one turn are split into batches and all succeed', async (t) => {
+test('1,200 concurrent writes and reads are split into batches and all succeed', async (t) => {
   const { turns, calls } = await bed(t);
   const ids = Array.from({ length: 1_200 }, (_, index) => `document-${index}`);
   await Promise.all(ids.map((id) => turns.create(id, { id })));
@@ -121,7 +121,7 @@ test('a failed batch fails each claim with STORE_UNAVAILABLE, and a retry adopts
   assert.ok(completed.every((kind) => kind === 'completed'));
 });
 
-test('the caller can terminate its client at once after a burst', async (t) => {
+test('the Firestore client can be terminated while batched writes are in progress', async (t) => {
   const { firestore, turns } = await bed(t);
   const writes = Promise.allSettled(['a', 'b', 'c'].map((id) => turns.create(id, {})));
   await new Promise((resolve) => setImmediate(resolve));

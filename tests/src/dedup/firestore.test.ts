@@ -226,7 +226,7 @@ test('a claim times out while Firestore is down, and its owner can claim the key
   await server.close();
 });
 
-test('B12: isWriteRefused is true only for the gRPC codes 5, 6, 9 and 10', () => {
+test('B12: isWriteRejected is true only for the gRPC codes 5, 6, 9 and 10', () => {
   const withCode = (code: unknown): Error => Object.assign(new Error('text does not matter'), { code });
   for (const code of [5, 6, 9, 10]) assert.equal(isWriteRejected(withCode(code)), true, `code ${code}`);
   for (const code of [1, 2, 3, 4, 7, 8, 12, 13, 14, 16, '6', undefined])

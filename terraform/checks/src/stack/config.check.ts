@@ -157,7 +157,7 @@ subscribers:
   two: { topic: bbb, inOrder: true }
   ten: { topic: bbb }`;
 
-test('a plan of the stack shows each warning once, and deploy does not repeat them', { skip }, async () => {
+test('terraform plan shows each config warning once, and deploy does not repeat it', { skip }, async () => {
   outputOf(await initRoot(there!));
   await writeFile(join(there!.folder, ROOT, 'pubsub-guarantees.yaml'), WARNED);
   const events = outputOf(await there!.run(ROOT, 'plan', '-json', '-out=plan.out'))

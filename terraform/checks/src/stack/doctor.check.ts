@@ -31,7 +31,7 @@ subscribers:
 `;
 const SAGAS = `export { default } from ${JSON.stringify(join(import.meta.dirname, '../../../../examples/src/sagas/definitions.ts'))};`;
 
-test('the doctor waits for the sweeps of a first deployment, and then passes', {
+test('after a first deployment, the doctor command waits for the sweep jobs to run and then passes', {
   skip: fullOnly.skip || needsProvider.skip,
 }, async (t) => {
   const [apis, firestore] = await Promise.all([

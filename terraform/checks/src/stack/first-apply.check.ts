@@ -45,7 +45,7 @@ const ENABLE_AND_WAIT = ['google_project_service', 'terraform_data.services', 'g
 
 describe('in a new project', { concurrency: true }, () => {
   test(
-    'createApp deploys a stub, and later applies do not affect a site that has replaced it',
+    'createApp deploys a placeholder App Engine service, and later applies keep a site that replaced it',
     needsProvider,
     async (t) => {
       const { apis, apply } = await newProject(t, ['wake']);

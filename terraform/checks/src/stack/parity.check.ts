@@ -123,7 +123,7 @@ function compareWithDev(dev: Settings, deployed: Settings, isCompared = isSettin
 const isOfScript = (key: string): boolean => isSetting(key) && !key.startsWith('app: ');
 
 for (const name of ['defaults', 'variables']) {
-  test(`${name}.yaml is the same under dev, in the plan and in the dry run`, {
+  test(`${name}.yaml gives the same settings in dev, the Terraform plan and the gcloud dry run`, {
     skip: skipUnlessEvery,
   }, async (t) => {
     const config = await readConfig(name);
@@ -135,7 +135,7 @@ for (const name of ['defaults', 'variables']) {
   });
 }
 
-test('subscribers.yaml has the same settings in dev, the plan and the dry run, and a planted change is detected', {
+test('subscribers.yaml gives the same settings in dev, the Terraform plan and the gcloud dry run', {
   skip,
 }, async (t) => {
   const config = await readConfig('subscribers');
@@ -178,7 +178,7 @@ test('subscribers.yaml has the same settings in dev, the plan and the dry run, a
   );
 });
 
-test('policies.yaml has the same settings in dev, the plan and the dry run, including return topic grants', {
+test('policies.yaml gives the same settings in dev, the Terraform plan and the gcloud dry run', {
   skip: skipUnlessEvery,
 }, async (t) => {
   const config = await readConfig('policies');
@@ -209,7 +209,9 @@ test('policies.yaml has the same settings in dev, the plan and the dry run, incl
   t.diagnostic(`${[...plan.keys()].filter(isSetting).length} settings`);
 });
 
-test('terraform-only.yaml is the same under dev and in the plan', { skip: skipUnlessEvery }, async () => {
+test('terraform-only.yaml gives the same settings in dev and in the Terraform plan', {
+  skip: skipUnlessEvery,
+}, async () => {
   const config = await readConfig('terraform-only');
   const [dev, plan] = await Promise.all([underDev(config), inPlan(config)]);
   assert.deepEqual(

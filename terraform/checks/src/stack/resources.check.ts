@@ -71,7 +71,7 @@ test('a subscriber without `later` needs no queue, republisher, bucket or build'
   );
 });
 
-test('resources marked as existing are not created, and `later` on Cloud Run adds two grants', {
+test('the stack module does not create a topic, database or service account that already exists', {
   skip,
 }, async (t) => {
   const existing = (await terraform())!;
@@ -113,14 +113,18 @@ alerts: false`,
 });
 
 // The provider cannot update a function if one of its variables is unknown in the plan.
-test("the variables of Desk's worker are known before a new function exists", { skip }, async () => {
+test("the plan knows the Desk worker's environment variables before a new function is created", {
+  skip,
+}, async () => {
   const config = 'functions: { pay: { kind: pipeline, from: aaa, to: bbb } }\ndesk: true';
   const { resources } = await planStack(there!, HEAD + config);
   const worker = resources.find(({ values }) => values['name'] === 'desk-worker');
   assert.match(JSON.stringify(worker?.values['service_config']), /DESK_DESCRIPTION.*pay-push/);
 });
 
-test('conflicting retention periods stop the plan', { skip }, async () => {
+test("the plan fails if DEDUP_RETENTION is shorter than the subscription's message retention", {
+  skip,
+}, async () => {
   assert.match(
     await errorsOf('functions: { once: { kind: dedup, from: aaa, to: bbb, env: { DEDUP_RETENTION: 1d } } }'),
     /dedup_retention_seconds must be at least limits\.message_retention_seconds/,

@@ -47,7 +47,7 @@ after(() => api.close());
 const checker = api.updateSnapshot({ openProjects: [config] }).getProject(config)?.checker;
 
 for (const [n, [was, is, expected]] of CASES.entries()) {
-  it(`${expected.length === 0 ? 'accepts' : 'rejects'} a change from ${was} to ${is}`, () => {
+  it(`the API type comparison ${expected.length === 0 ? 'accepts' : 'rejects'} a change from ${was} to ${is}`, () => {
     const [oldType, newType] = ['was', 'is'].map((name) =>
       checker?.getTypeAtPosition(source, text.indexOf(`${name}${n}:`)),
     );

@@ -44,7 +44,7 @@ const CHANGES: readonly (readonly [change: string, before: string, after: string
 ];
 
 for (const [change, before, after, isKept] of CHANGES) {
-  test(`${change} ${isKept ? 'keeps' : 'loses'} the resource`, async (t) => {
+  test(`the Terraform address check finds that ${change} ${isKept ? 'keeps' : 'loses'} the resource`, async (t) => {
     const root = mkdtempSync(join(tmpdir(), 'addresses-'));
     t.after(() => rmSync(root, { recursive: true }));
     const layoutOf = (outer: string) => {

@@ -23,7 +23,7 @@ for (const release of releasesWith('api/config')) {
     test(`the JSON Schema accepts ${basename(file)} of ${release}`, () =>
       assert.deepEqual(schemaErrors(ROOT, file), []));
 
-    test(`${basename(file)} of ${release} loads with the same meaning`, async () => {
+    test(`${basename(file)} of release ${release} still produces the same settings and resources`, async () => {
       const recorded: unknown = JSON.parse(readFileSync(meaningFile(file), 'utf8'));
       assert.partialDeepStrictEqual(await meaningOf(ROOT, file), recorded);
     });

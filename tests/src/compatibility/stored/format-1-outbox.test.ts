@@ -66,7 +66,7 @@ test('a new row is published after the format 1 rows with the same key', async (
   );
 });
 
-test('sent format 1 rows still identify a repeated call and repair a gap', async (t) => {
+test('sent format 1 outbox rows still detect a repeated ID and can be republished to fill a gap', async (t) => {
   const { add, messages, publisher } = await open(t);
   assert.equal((await add({ sequenceKey: 'sent', id: 'call-1' }, 'again')).isRepeat, true);
   assert.equal((await add({ id: 'sent' }, 'again')).isRepeat, true);

@@ -26,7 +26,7 @@ async function open(t: TestContext, options: StreamOptions = {}) {
   };
 }
 
-test('an idle format 1 stream remembers its position, contents and epoch', async (t) => {
+test('an upgraded format 1 stream still detects duplicates, conflicting data and a different epoch', async (t) => {
   const { deliver, handled, stage, context } = await open(t);
   assert.equal(await deliver('idle', 1), 'stale');
   assert.equal(await deliver('idle', 2), 'stale');
@@ -78,7 +78,7 @@ test('a halted format 1 stream stays blocked until it is resumed', async (t) => 
   assert.deepEqual(handledOf('blocked'), ['blocked 2', 'blocked 3', 'blocked 4']);
 });
 
-test('a format 1 stream that was waiting for its start opens at the recorded counter', async (t) => {
+test('a format 1 stream that awaited its first message starts at its stored number, not the current counter', async (t) => {
   const start = { read: async () => ({ next: 50, epoch: 'first' }) };
   const { deliver, sweepAfter, handledOf } = await open(t, { start });
   await deliver('opening', 7);

@@ -15,24 +15,28 @@ const installed = postgresBinaries();
 for (const release of RELEASES) {
   const format = `format ${release.format}`;
 
-  test(`resumes work stored as ${format} in Firestore`, (t) =>
+  test(`the current code resumes unfinished work stored as ${format} in Firestore`, (t) =>
     guardRecordings(t, release, firestoreBackend()));
 
   test(
-    `resumes work stored as ${format} in Redis`,
+    `the current code resumes unfinished work stored as ${format} in Redis`,
     { skip: !hasRedisServer() && 'no redis-server on the PATH' },
     (t) => guardRecordings(t, release, redisBackend()),
   );
 
-  test(`resumes work stored as ${format} in MongoDB`, { skip: !hasMongod() && NO_MONGOD }, (t) =>
-    withMongodb((client) => guardRecordings(t, release, mongodbBackend(release, client))),
+  test(
+    `the current code resumes unfinished work stored as ${format} in MongoDB`,
+    { skip: !hasMongod() && NO_MONGOD },
+    (t) => withMongodb((client) => guardRecordings(t, release, mongodbBackend(release, client))),
   );
 
   if (installed.length === 0)
-    test(`resumes work stored as ${format} in Postgres`, { skip: 'no postgres on this machine' }, () => {});
+    test(`the current code resumes unfinished work stored as ${format} in Postgres`, {
+      skip: 'no postgres on this machine',
+    }, () => {});
 
   for (const binaries of installed) {
-    test(`resumes work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
+    test(`the current code resumes unfinished work stored as ${format} in Postgres ${binaries.name}`, async (t) => {
       const server = await startPostgres(binaries);
       t.after(() => server.close());
       await guardRecordings(t, release, await postgresBackend(release, binaries, server));
