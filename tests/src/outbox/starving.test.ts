@@ -62,7 +62,7 @@ for (const kind of ['rows without order', 'streams', 'groups of the inbox'] as c
 /** Creates a stream with a failing first row and `behind` more rows. */
 async function blocked(how: 'permanent' | 'refused', behind: number) {
   const made = world();
-  const { clock, store, failing, box } = made;
+  const { store, failing, box } = made;
   failing.set('bad', how === 'permanent' ? ['permanent'] : Array.from({ length: 1_000 }, () => 'refused'));
   const commit = (texts: readonly string[]) =>
     store.transact(async (transaction) =>
