@@ -36,7 +36,7 @@ for (const [kind, slot] of [
   ['an unordered', {}],
   ['an ordered', { sequenceKey: 'k' }],
 ] as const) {
-  test(`${kind} outbox row logs outbox_stalled from its fifth failure on`, async (t) => {
+  test(`the relay logs outbox_stalled once ${kind} row has failed to publish five times`, async (t) => {
     let nowMs = 1;
     const clock = { ...systemClock(), now: () => nowMs };
     const [store, log] = [memoryOutbox({ clock }), memoryLog()];
@@ -50,7 +50,7 @@ for (const [kind, slot] of [
   });
 }
 
-test('an orderingKey without a sequenceKey causes one warning', async (t) => {
+test('outbox.send warns once about messages that have an orderingKey but no sequenceKey', async (t) => {
   const printed = t.mock.method(console, 'error', () => {});
   const store = memoryOutbox();
   const box = outbox(store);

@@ -51,7 +51,7 @@ test("tailRow publishes a crashed writer's row after the grace period, before it
   assert.deepEqual([published, clock.now() - began], [['a'], 500]);
 });
 
-test('tailRow leaves a row to a live writer, which publishes it once', async () => {
+test('tailRow does not publish a row that its writer is still publishing, so the row is sent once', async () => {
   const { clock, published, state, relayOf, commit } = setUp();
   state.publishMs = 200;
   const { added, ids } = await commit(['a']);
@@ -60,7 +60,7 @@ test('tailRow leaves a row to a live writer, which publishes it once', async () 
   assert.deepEqual(published, ['a']);
 });
 
-test('tailRow does not wait for a writer that has no relay', async () => {
+test("tailRow publishes a row without the grace period if the row's writer has no relay", async () => {
   const { clock, published, relayOf, commit } = setUp();
   const { ids } = await commit(['a'], {}, false);
   const began = clock.now();
@@ -80,7 +80,7 @@ test('duplicate and concurrent tailRow calls publish a row only once', async () 
   assert.deepEqual(published, ['a']);
 });
 
-test("tailRow publishes a stream's rows in order, regardless of the order of the events", async () => {
+test("tailRow publishes a stream's rows in sequence order, even if it is called in reverse order", async () => {
   const { clock, published, relayOf, commit } = setUp();
   const { ids } = await commit(['a', 'b', 'c'], { sequenceKey: 'k' });
   const relayed = relayOf();
@@ -90,7 +90,7 @@ test("tailRow publishes a stream's rows in order, regardless of the order of the
   assert.deepEqual(published, ['a', 'b', 'c']);
 });
 
-test('tailRow returns "left" if the writer publishes an ordered row within the grace period', async () => {
+test('tailRow skips an ordered row that its writer publishes within the grace period', async () => {
   const { clock, published, store, relayOf, commit } = setUp();
   const { added, ids } = await commit(['a'], { sequenceKey: 'k' });
   const outcomes = Promise.all([added.afterCommit(), relayOf().tailRow(ids[0] ?? '')]);
@@ -115,7 +115,7 @@ test('tailRow returns "failed" if the publish fails, and a later sweep publishes
   assert.deepEqual(published.toSorted(), ['a', 'b']);
 });
 
-test('tailRow returns "left" for a missing row and rejects an empty ID', async () => {
+test('tailRow publishes nothing for a row that does not exist, and rejects an empty ID', async () => {
   const { clock, published, relayOf } = setUp();
   assert.equal(await clock.until(relayOf().tailRow('no such row')), 'left');
   await assert.rejects(relayOf().tailRow(''), {

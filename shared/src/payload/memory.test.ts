@@ -18,7 +18,7 @@ payloadStoreContract('in memory', async () => {
   };
 });
 
-test('failOn "refused" fails a put without storing, and "reply lost" fails it after storing', async () => {
+test('memoryPayloads.failOn makes put fail before storing ("refused") or after storing ("reply lost")', async () => {
   const store = memoryPayloads({ clock: virtualClock() });
   const content = Buffer.from('content');
   store.failOn(1, 'refused');

@@ -61,7 +61,7 @@ test('a full batch runs at once, and a partial batch runs maxWait after its firs
   assert.equal(batches.length, 2);
 });
 
-test('outcomes apply only after the batch handler ends, and a throw retries only unsettled messages', async () => {
+test('if a batch handler throws, messages that it settled keep their outcomes and the rest are retried', async () => {
   const { promise, reject } = Promise.withResolvers<Outcome>();
   const { clock, outcomes, send } = setUp(([first, second]) => {
     first?.settle(ack());
@@ -98,7 +98,7 @@ async function runFifty(errorFor: (ids: readonly string[], call: number) => Erro
   return { calls: batches.length, failed: FIFTY.filter((id) => outcomes[id] !== 'handled') };
 }
 
-test('a failed batch is split until only the bad messages fail', async () => {
+test('batched splits a failing batch until only the messages that cause the error fail', async () => {
   for (const bad of [['25'], ['0'], ['49'], ['0', '1', '2', '3'], ['0', '17', '30', '49']]) {
     const { calls, failed } = await runFifty((ids) =>
       ids.some((id) => bad.includes(id)) ? new Error('The row violates a constraint.') : undefined,
@@ -108,7 +108,7 @@ test('a failed batch is split until only the bad messages fail', async () => {
   }
 });
 
-test('a recognized outage does not split a batch, and an unrecognized one costs three more calls', async () => {
+test('batched does not split a batch during an outage, and makes at most three extra handler calls', async () => {
   const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
   for (const [error, calls] of [
     [refused, 1],
@@ -170,7 +170,7 @@ test('an aborted delivery is removed from the open batch, and its maxWait timer 
   assert.deepEqual(outcomes, { a: 'retry DELIVERY_STOPPED', b: 'handled', c: 'handled' });
 });
 
-test('a near delivery deadline starts the batch early and aborts it at the deadline', async () => {
+test("batched starts a batch early if a message's deadline is near, and aborts it at that deadline", async () => {
   const times: number[] = [];
   const { clock, outcomes, send } = setUp(async (_messages, { deadline, signal }) => {
     times.push(clock.monotonic(), deadline);
@@ -184,7 +184,7 @@ test('a near delivery deadline starts the batch early and aborts it at the deadl
   assert.deepEqual(outcomes, { a: 'retry HANDLER_TIMEOUT', b: 'retry HANDLER_TIMEOUT' });
 });
 
-test('the inbox, in-order delivery and newest wins reject a batch handler at startup', () => {
+test('inbox, orderedDelivery and latest throw at startup if they wrap a batched handler', () => {
   const handler: Handler = batched(async () => ack(), { maxMessages: 2, maxWait: '1s' });
   const options = { publisher: memoryPublisher(), deadLetterTopic: 'dead', once: dedup(memoryClaims()) };
   const inOrder = orderedDelivery(memoryStreams()).middleware;

@@ -22,7 +22,7 @@ import { expire } from './expire.ts';
 const topic = 'projects/p/topics/return';
 const [toDeadLetter, toAck] = [expire({ after: '10m' }), expire({ after: '10m', onExpired: 'ack' })];
 
-test('expire counts age from the due time or the first publish, never from an assumed publish time', async () => {
+test("expire measures a message's age from its due time or first publish, and ignores a guessed time", async () => {
   const { send, ago } = policyConsumer(({ clock }) => ({
     expire: toDeadLetter,
     later: delay(memoryTasks({ clock }), { clock, topic }),
@@ -47,7 +47,7 @@ test('expire counts age from the due time or the first publish, never from an as
     assert.equal(await send('x', parts), expected, JSON.stringify(parts));
 });
 
-test('an old copy of a completed message is a duplicate, and an expired drop is not recorded as done', async () => {
+test('with dedup, expire treats an old copy of a handled message as a duplicate instead of expired', async () => {
   const { send, ago } = policyConsumer(({ clock }) => ({
     expire: toAck,
     once: dedup(memoryClaims({ clock }), { clock }),
@@ -80,7 +80,7 @@ test('the inbox detects a duplicate before checking expiry, and does not record 
   assert.equal(publisher.published.length, 1);
 });
 
-test('onExpired "ack" drops a message only if its handler cannot have started', async () => {
+test('expire with onExpired "ack" drops a message on its first delivery, and otherwise dead-letters it', async () => {
   const tasks: Message[] = [];
   const { send, ago, clock, published } = policyConsumer(
     ({ clock }) => {

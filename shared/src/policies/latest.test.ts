@@ -53,7 +53,7 @@ test("latest replaces a forwarded message's ordering key with the entity key", a
   );
 });
 
-test('latest treats a different event with the same time as a conflict, and a copy as a duplicate', async () => {
+test('latest reports VERSION_CONFLICT for a different event with the same timestamp, but drops a copy', async () => {
   class Snapshot {
     readonly exists = true;
   }

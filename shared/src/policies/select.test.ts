@@ -44,7 +44,7 @@ test("a selector reads from an attribute, a JSON Pointer or a function, and keep
   for (const [selector, body, expected] of cases) assert.equal(read(selector, body), expected);
 });
 
-test('different lists never give the same composite key', () => {
+test('a composite selector never produces the same key for different lists of values', () => {
   const parts = ['a', 'a,', ',a', 'a"', '","', 'a","a', '\\', 'a\\"', '/', '\0'];
   const pairs = parts.flatMap((left) => parts.map((right) => JSON.stringify([left, right])));
   assert.equal(new Set(pairs.map((pair) => read(['body:/0', 'body:/1'], pair))).size, pairs.length);
@@ -108,7 +108,7 @@ test('a selected sequenceKey orders messages whose publisher sets only the seque
   assert.equal(await send('[]', { attributes: { sequence: '3' } }), 'SELECTOR_FAILED');
 });
 
-test('only the return subscription skips the delay selector', async () => {
+test('select ignores its delay selector only for messages that arrive on returnSubscription', async () => {
   const { send } = policyConsumer(({ clock }) => ({
     select: select({ delay: 'body:/in' }),
     later: delay(memoryTasks({ clock }), { clock, topic: 'projects/p/topics/return' }),
@@ -122,7 +122,7 @@ test('only the return subscription skips the delay selector', async () => {
   assert.equal(await send('{"in":"5m"}', { attributes, subscription: RETURN }), 'handled');
 });
 
-test('onMissing "continue" handles a message with missing values or an incomplete stream position', async () => {
+test('with onMissing "continue", select handles a message even if selected values are missing', async () => {
   const selectors = { dedupId: 'body:/id', sequence: 'body:/n', sequenceKey: 'body:/key' };
   const { send, published } = policyConsumer(
     () => ({ select: select(selectors, { onMissing: 'continue' }) }),
@@ -135,7 +135,7 @@ test('onMissing "continue" handles a message with missing values or an incomplet
   );
 });
 
-test('invalid selectors and combinations are rejected at startup', () => {
+test('select and guarded throw at startup for invalid selectors and incompatible middleware', () => {
   for (const dedupId of ['id', 'body:id', 'body:/a~2', 'attribute:', [], [[]], 7])
     assert.throws(() => select({ dedupId } as Selectors), /select.dedupId/);
   assert.throws(() => select({}), /select is empty/);

@@ -26,7 +26,7 @@ test("annotate drops the least important annotation groups first and keeps the p
   assert.deepEqual(kept(LIMITS.attributes), [0, ['first', 'pair', 'ofTwo', 'third']]);
 });
 
-test('annotate drops annotations that exceed the byte limit and returns an oversized message unchanged', () => {
+test('annotate omits attributes that would exceed the byte limit, and leaves an oversized message as is', () => {
   const own = message({ own: 'x' });
   const room = messageBytes(own);
   assert.deepEqual(annotate(own, OURS, room + 'first1'.length).dropped, ['pair', 'ofTwo', 'third']);

@@ -94,7 +94,7 @@ test('a message waits for the request in flight only if it has the same ordering
   assert.equal(await second, 'id-2');
 });
 
-test('messages queued during a request for their ordering key are sent in batches of at most maxMessages', async () => {
+test('messages that queue up behind a request for their ordering key are batched up to maxMessages', async () => {
   const { clock, requests, publish, sent } = setUp();
   void publish('1', 'k');
   await clock.advance(5);
@@ -140,7 +140,7 @@ test('a batch with an invalid message is resent one message at a time, so only t
   }
 });
 
-test('a transient failure while resending messages individually rejects the remaining messages', async () => {
+test('if a rejected batch is being resent one message at a time, a transient error fails the rest', async () => {
   const { clock, requests, publish, sent } = setUp();
   const answers = [publish('a', 'k'), publish('b', 'k'), publish('c', 'k')];
   await clock.advance(5);

@@ -96,7 +96,7 @@ test('B01: forward removes attributes whose key is empty or begins with "goog"',
   ]);
 });
 
-test('B01: reserved keys do not count toward the limit of 100 attributes', async () => {
+test('B01: forward does not count reserved "goog" attributes toward the limit of 100 attributes', async () => {
   const outgoing = await forwarded(message({ ...many(98), googclient_deliveryattempt: '3', GoogFoo: 'x' }));
   assert.equal(Object.keys(outgoing.attributes).length, 100);
   assert.equal(outgoing.attributes['dedupId'], `${SOURCE}/42`);
@@ -114,7 +114,7 @@ test("B29: forward keeps a message's ordering key and adds none to a message wit
   assert.ok(!('orderingKey' in (await forwarded(message()))));
 });
 
-test('forward gives an ordered message the fencing token, and its sequenceKey as the default ordering key', async () => {
+test('forward adds the fencing token to an ordered message, and defaults its ordering key to sequenceKey', async () => {
   const stream = { sequence: '7', sequenceKey: 's1' };
   const outgoing = await forwarded(message(stream), { fencingToken: '99' });
   assert.equal(outgoing.orderingKey, 's1');

@@ -42,7 +42,7 @@ test('publishing sends the returned messages in order and removes them from the 
   );
 });
 
-test('publishing passes on an outcome without messages and publishes nothing', async () => {
+test('the publishing middleware returns an outcome unchanged if it has no messages to publish', async () => {
   const publisher = memoryPublisher();
   assert.deepEqual(await run(publisher, async () => ack('duplicate')), { kind: 'ack', reason: 'duplicate' });
   assert.equal((await run(publisher, async () => retry(new Error('x')))).kind, 'retry');

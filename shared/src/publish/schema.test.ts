@@ -77,7 +77,7 @@ test("forward copies Pub/Sub's reserved schema attributes to sourceSchema attrib
   assert.deepEqual(schemaOf(out!), SCHEMA);
 });
 
-test('a second forward keeps the sourceSchema attributes unless Pub/Sub wrote a newer schema', async () => {
+test('forwarding a message again keeps its sourceSchema attributes unless Pub/Sub added a newer schema', async () => {
   const { run, target } = world();
   await run({ ...OURS });
   await run({ ...OURS, ...SERVICE, googclient_schemarevisionid: 'newer' });

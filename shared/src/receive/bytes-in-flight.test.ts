@@ -36,7 +36,7 @@ function request(of: ReturnType<typeof room>, ...bytes: number[]) {
   };
 }
 
-test('take returns false over the byte limit, and succeeds again after another request ends', async () => {
+test('bytesInFlight rejects a reservation above its limit, and accepts it after another request ends', async () => {
   const of = room(100);
   const [first, second] = [request(of, 60), request(of, 40)];
   assert.deepEqual([first.took, second.took, request(of, 1).took], [[true], [true], [false]]);
@@ -44,7 +44,7 @@ test('take returns false over the byte limit, and succeeds again after another r
   assert.deepEqual([request(of, 60).took, request(of, 1).took], [[true], [false]]);
 });
 
-test('the only active request may exceed the byte limit, and other requests are then rejected', async () => {
+test('bytesInFlight lets a lone request exceed the byte limit, and rejects others until it ends', async () => {
   const of = room(100);
   const large = request(of, 90, 90);
   assert.deepEqual([large.took, request(of, 1).took], [[true, true], [false]]);
@@ -52,7 +52,7 @@ test('the only active request may exceed the byte limit, and other requests are 
   assert.deepEqual(request(of, 1).took, [true]);
 });
 
-test('a request whose second reservation is rejected releases its first reservation when it ends', async () => {
+test("bytesInFlight frees a request's bytes when it ends, even if one of its reservations was rejected", async () => {
   const of = room(100);
   const other = request(of, 50);
   const parts = request(of, 40, 40);
@@ -127,15 +127,15 @@ async function fitsBesideHeld(limit: number): Promise<boolean[]> {
   return fitted;
 }
 
-test("a held message's payload bytes are released after its handler has run", async () => {
+test('bytesInFlight frees the payload bytes of a stored out-of-order message after its handler has run', async () => {
   assert.deepEqual(await fitsBesideHeld(3 << 20), [true, true, true, true]);
 });
 
-test('a held message over the byte limit runs if no other request is active, and blocks new requests', async () => {
+test('a stored out-of-order message above the byte limit runs alone, and blocks new requests meanwhile', async () => {
   assert.deepEqual(await fitsBesideHeld(100), [true, false, false, false]);
 });
 
-test('take reserves no bytes if it is called after its request has ended', async () => {
+test('bytesInFlight.take reserves no bytes if it is called after its request has ended', async () => {
   const of = room(100);
   const ended = Promise.withResolvers<void>();
   const { late } = await of.during(async () => ({ late: ended.promise.then(() => of.take(100)) }));

@@ -55,7 +55,7 @@ test("the source option overrides the message's subscription", async () => {
   assert.equal(outcome.kind === 'deadLetter' && (outcome.error as Error).message, 'mine');
 });
 
-test('B08: a message without a source is retried with SOURCE_UNKNOWN', async () => {
+test("B08: deliver returns a SOURCE_UNKNOWN retry if the message's subscription is unknown", async () => {
   const { subscription, ...rest } = message;
   assert.ok(subscription);
   const outcome = await deliver(async () => ack(), rest, options);
