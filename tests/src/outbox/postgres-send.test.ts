@@ -13,7 +13,7 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 const [binaries] = postgresBinaries();
 const message = { topic: 'orders', data: Buffer.from('x'), attributes: { dedupId: 'order-17' } };
 
-test("the Postgres outbox in an application's own transaction", {
+test("the Postgres outbox writes messages only inside the application's open transaction", {
   skip: !binaries && 'no postgres on this machine',
 }, async (t) => {
   assert.ok(binaries !== undefined);
@@ -90,12 +90,15 @@ test("the Postgres outbox in an application's own transaction", {
     await assertLostAndLogged();
   });
 
-  await t.test('send numbers its messages, and adds no rows if it is repeated with the same ID', async () => {
-    const options = { sequenceKey: 'k', id: 'request 1' };
-    const send = () => inTransaction(pool, (tx) => box.send(tx, [message, message], options));
-    const [first, second] = [await send(), await send()];
-    assert.deepEqual([first.numbers, first.isRepeat], [[1, 2], false]);
-    assert.deepEqual([second.numbers, second.isRepeat], [[1, 2], true]);
-    assert.equal(await count('outbox.outbox_row'), 2);
-  });
+  await t.test(
+    'send assigns sequence numbers, and adds no rows if it is repeated with the same ID',
+    async () => {
+      const options = { sequenceKey: 'k', id: 'request 1' };
+      const send = () => inTransaction(pool, (tx) => box.send(tx, [message, message], options));
+      const [first, second] = [await send(), await send()];
+      assert.deepEqual([first.numbers, first.isRepeat], [[1, 2], false]);
+      assert.deepEqual([second.numbers, second.isRepeat], [[1, 2], true]);
+      assert.equal(await count('outbox.outbox_row'), 2);
+    },
+  );
 });

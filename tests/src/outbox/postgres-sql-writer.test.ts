@@ -18,7 +18,7 @@ import { postgresBinaries, startPostgres } from '../servers/postgres-server.ts';
 const [binaries] = postgresBinaries();
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
-test('writing to the outbox with plain SQL', {
+test('messages that are written to the outbox with plain SQL are published by the relay', {
   skip: binaries === undefined && 'no postgres on this machine',
 }, async (suite) => {
   assert.ok(binaries !== undefined);
@@ -54,31 +54,34 @@ test('writing to the outbox with plain SQL', {
     return client;
   }
 
-  await suite.test('an insert becomes a numbered message with the exact payload', async () => {
-    const { insert, publish } = await open();
-    const [id, payload] = [
-      '0b9f1c0e-6a3d-4c58-9a53-0d7e1f2a3b4c',
-      '{"b": 12345678901234567890.10,"a":1e2, "c":"注文"}',
-    ];
-    await pool.query(insert(`values ($1::uuid, 'order', 17, 'OrderPlaced', $2)`), [id, payload]);
-    await pool.query(
-      insert(`values (default, 'order', '17', 'OrderPaid', '[12345678901234567890.10]'::jsonb)`),
-    );
-    const [first, second, ...others] = await publish();
-    assert.ok(first !== undefined && second !== undefined && others.length === 0);
-    const { sequenceEpoch, ...attributes } = first.attributes;
-    assert.deepEqual(attributes, {
-      dedupId: id,
-      type: 'OrderPlaced',
-      sequence: '1',
-      sequenceKey: 'order:17',
-    });
-    assert.deepEqual([first.topic, first.orderingKey, String(first.data)], ['order', 'order:17', payload]);
-    assert.deepEqual(
-      [second.attributes['sequence'], second.attributes['sequenceEpoch'], String(second.data)],
-      ['2', sequenceEpoch, '[12345678901234567890.10]'],
-    );
-  });
+  await suite.test(
+    'a row inserted into the outbox table is published with a sequence number and its exact payload',
+    async () => {
+      const { insert, publish } = await open();
+      const [id, payload] = [
+        '0b9f1c0e-6a3d-4c58-9a53-0d7e1f2a3b4c',
+        '{"b": 12345678901234567890.10,"a":1e2, "c":"注文"}',
+      ];
+      await pool.query(insert(`values ($1::uuid, 'order', 17, 'OrderPlaced', $2)`), [id, payload]);
+      await pool.query(
+        insert(`values (default, 'order', '17', 'OrderPaid', '[12345678901234567890.10]'::jsonb)`),
+      );
+      const [first, second, ...others] = await publish();
+      assert.ok(first !== undefined && second !== undefined && others.length === 0);
+      const { sequenceEpoch, ...attributes } = first.attributes;
+      assert.deepEqual(attributes, {
+        dedupId: id,
+        type: 'OrderPlaced',
+        sequence: '1',
+        sequenceKey: 'order:17',
+      });
+      assert.deepEqual([first.topic, first.orderingKey, String(first.data)], ['order', 'order:17', payload]);
+      assert.deepEqual(
+        [second.attributes['sequence'], second.attributes['sequenceEpoch'], String(second.data)],
+        ['2', sequenceEpoch, '[12345678901234567890.10]'],
+      );
+    },
+  );
 
   await suite.test('the SQL examples in docs/transactions.md publish their messages', async () => {
     const { schema, publish } = await open();
@@ -119,72 +122,80 @@ test('writing to the outbox with plain SQL', {
     },
   );
 
-  await suite.test('a repeated ID adds no row, and fails if its message differs', async () => {
-    const { insert, send, publish } = await open();
-    const same = insert(`values ('e', 'order', '1', 'T', '1')`);
-    const results = await Promise.all(range(5).map(() => pool.query(same)));
-    assert.equal(results.filter(({ rowCount }) => rowCount === 1).length, 1);
-    for (const row of [
-      `'order', '1', 'T', '2'`,
-      `'order', '1', 'U', '1'`,
-      `'order', '2', 'T', '1'`,
-      `'other', '1', 'T', '1'`,
-    ])
-      await assert.rejects(pool.query(insert(`values ('e', ${row})`)), {
-        code: '23505',
-        message: /different message/,
-      });
-    for (const [trace, is_repeat] of [
-      ['a', false],
-      ['b', true],
-    ] as const) {
-      const { rows } = await pool.query(send(`'order', '2', 'f', 'order:1', '{"traceparent": "${trace}"}'`));
-      assert.deepEqual(rows, [{ number: 2, is_repeat }]);
-    }
-    assert.deepEqual(
-      (await publish()).map(({ attributes }) => attributes['dedupId']),
-      ['e', 'f'],
-    );
-  });
+  await suite.test(
+    'an outbox insert with a repeated ID adds no row, and fails if its message differs',
+    async () => {
+      const { insert, send, publish } = await open();
+      const same = insert(`values ('e', 'order', '1', 'T', '1')`);
+      const results = await Promise.all(range(5).map(() => pool.query(same)));
+      assert.equal(results.filter(({ rowCount }) => rowCount === 1).length, 1);
+      for (const row of [
+        `'order', '1', 'T', '2'`,
+        `'order', '1', 'U', '1'`,
+        `'order', '2', 'T', '1'`,
+        `'other', '1', 'T', '1'`,
+      ])
+        await assert.rejects(pool.query(insert(`values ('e', ${row})`)), {
+          code: '23505',
+          message: /different message/,
+        });
+      for (const [trace, is_repeat] of [
+        ['a', false],
+        ['b', true],
+      ] as const) {
+        const { rows } = await pool.query(
+          send(`'order', '2', 'f', 'order:1', '{"traceparent": "${trace}"}'`),
+        );
+        assert.deepEqual(rows, [{ number: 2, is_repeat }]);
+      }
+      assert.deepEqual(
+        (await publish()).map(({ attributes }) => attributes['dedupId']),
+        ['e', 'f'],
+      );
+    },
+  );
 
-  await suite.test('SQL and TypeScript writers share one gapless stream and its shard', async () => {
-    const { schema, store, insert, publish } = await open();
-    const id = 'é"\\\n\u0001🙂';
-    const box = outbox(store);
-    const rollback = new Error('rollback');
-    const write = (n: number): Promise<void> =>
-      inTransaction(pool, async (tx) => {
-        if (n % 2 === 0) await tx.query(insert(`values ($1, 'order', $2, 'T', $3)`), [n, id, n]);
-        else {
-          (await box.reserve(tx, { sequenceKey: `order:${id}` })).add({
-            topic: 'order',
-            data: Buffer.from(`${n}`),
-            attributes: {},
-          });
-          await store.written(tx);
-        }
-        if (n % 5 === 0) throw rollback;
-      }).catch((error: unknown) => assert.equal(error, rollback));
-    await Promise.all(range(100).map(write));
-    const published = await publish();
-    assert.deepEqual(
-      published.map(({ attributes }) => Number(attributes['sequence'])),
-      range(80),
-    );
-    assert.deepEqual(
-      new Set(published.map(({ data }) => Number(data))),
-      new Set(range(100).filter((n) => n % 5 !== 0)),
-    );
-    await pool.query(
-      insert(`select 'other' || n, 'order', $1 || n, 'T', '1' from generate_series(1, 20) n`),
-      [id],
-    );
-    const { rows } = await pool.query<{ key: string; epoch: string; shard: number }>(
-      `select * from ${schema}.outbox_row`,
-    );
-    for (const { key, epoch, shard } of rows)
-      assert.equal(shard, shardOf(JSON.stringify([key, epoch]), DEFAULT_SHARDS));
-  });
+  await suite.test(
+    'SQL and TypeScript writers of one key share a gapless sequence and compute the same shard',
+    async () => {
+      const { schema, store, insert, publish } = await open();
+      const id = 'é"\\\n\u0001🙂';
+      const box = outbox(store);
+      const rollback = new Error('rollback');
+      const write = (n: number): Promise<void> =>
+        inTransaction(pool, async (tx) => {
+          if (n % 2 === 0) await tx.query(insert(`values ($1, 'order', $2, 'T', $3)`), [n, id, n]);
+          else {
+            (await box.reserve(tx, { sequenceKey: `order:${id}` })).add({
+              topic: 'order',
+              data: Buffer.from(`${n}`),
+              attributes: {},
+            });
+            await store.written(tx);
+          }
+          if (n % 5 === 0) throw rollback;
+        }).catch((error: unknown) => assert.equal(error, rollback));
+      await Promise.all(range(100).map(write));
+      const published = await publish();
+      assert.deepEqual(
+        published.map(({ attributes }) => Number(attributes['sequence'])),
+        range(80),
+      );
+      assert.deepEqual(
+        new Set(published.map(({ data }) => Number(data))),
+        new Set(range(100).filter((n) => n % 5 !== 0)),
+      );
+      await pool.query(
+        insert(`select 'other' || n, 'order', $1 || n, 'T', '1' from generate_series(1, 20) n`),
+        [id],
+      );
+      const { rows } = await pool.query<{ key: string; epoch: string; shard: number }>(
+        `select * from ${schema}.outbox_row`,
+      );
+      for (const { key, epoch, shard } of rows)
+        assert.equal(shard, shardOf(JSON.stringify([key, epoch]), DEFAULT_SHARDS));
+    },
+  );
 
   await suite.test('an insert from an outdated snapshot fails with a serialization error', async (t) => {
     const { insert, publish } = await open();
@@ -203,54 +214,57 @@ test('writing to the outbox with plain SQL', {
     );
   });
 
-  await suite.test('invalid input fails its statement, and input at the limits is published', async () => {
-    const { insert, send, publish } = await open();
-    const many = (count: number): string =>
-      `(select jsonb_object_agg(n, 'v') from generate_series(1, ${count}) n)`;
-    const withAttributes = (json: string): string =>
-      send(`'order', '', sequence_key => 'k', attributes => ${json}`);
-    for (const [statement, message] of [
-      [insert(`values (null, 'order', '1', 'T', '1')`), /column "id" must not be null/],
-      [insert(`values ('e', null, '1', 'T', '1')`), /column "aggregate_type"/],
-      [insert(`values ('e', 'order', '', 'T', '1')`), /column "aggregate_id"/],
-      [insert(`values ('e', 'order', '1', null, '1')`), /column "type"/],
-      [insert(`values ('e', 'order', '1', 'T', null)`), /column "payload"/],
-      [insert(`values ('e', 'order', '1', 'T', '{')`), /invalid input syntax for type json/],
-      [
-        insert(`values ('ok', 'order', '1', 'T', '1'), ('e', 'my order', '1', 'T', '1')`),
-        /topic .* is 'my order'/,
-      ],
-      [insert(`values (repeat('é', 513), 'order', '1', 'T', '1')`), /id must have 1 to 1024 bytes/],
-      [insert(`values ('e', 'order', repeat('x', 1019), 'T', '1')`), /sequence key .* 1 to 1024 bytes/],
-      [insert(`values ('e', 'order', '1', repeat('x', 1025), '1')`), /'type' may have at most 1024/],
-      ...[
-        'null',
-        `'ab'`,
-        `'GOOGle'`,
-        `'1st'`,
-        `'ordér'`,
-        `E'order\\n'`,
-        `'projects/p/order'`,
-        `repeat('t', 256)`,
-      ].map((topic) => [send(`${topic}, ''`), /^The topic/] as const),
-      [send(`'order', null`), /payload is null/],
-      [send(`'order', 17`), /has the type integer/],
-      [send(`'order', repeat('x', 1040000)`), /accepts at most 1040000/],
-      [send(`'order', '', ordering_key => ''`), /ordering key/],
-      [withAttributes(`'[]'`), /must be a JSON object/],
-      [withAttributes(`'{"n": 1}'`), /'n' must be a string/],
-      [withAttributes(`'{"": ""}'`), /name of 1 to 256 bytes/],
-      [withAttributes(`'{"Google": ""}'`), /Pub\/Sub reserves/],
-      [withAttributes(`'{"sequence": "1"}'`), /set by the outbox/],
-      [withAttributes(`'{"delay": "1"}'`), /cannot be combined with sequence_key/],
-      [withAttributes(many(97)), /at most 96 attributes/],
-    ] as const)
-      await assert.rejects(pool.query(statement), { message }, statement);
-    assert.deepEqual(await publish(), []);
-    await pool.query(withAttributes(many(96)));
-    await pool.query(send(`repeat('t', 255), repeat('x', 1030000), repeat('é', 512), repeat('k', 1024)`));
-    assert.equal((await publish()).length, 2);
-  });
+  await suite.test(
+    'outbox SQL rejects invalid values, and accepts values exactly at the size and count limits',
+    async () => {
+      const { insert, send, publish } = await open();
+      const many = (count: number): string =>
+        `(select jsonb_object_agg(n, 'v') from generate_series(1, ${count}) n)`;
+      const withAttributes = (json: string): string =>
+        send(`'order', '', sequence_key => 'k', attributes => ${json}`);
+      for (const [statement, message] of [
+        [insert(`values (null, 'order', '1', 'T', '1')`), /column "id" must not be null/],
+        [insert(`values ('e', null, '1', 'T', '1')`), /column "aggregate_type"/],
+        [insert(`values ('e', 'order', '', 'T', '1')`), /column "aggregate_id"/],
+        [insert(`values ('e', 'order', '1', null, '1')`), /column "type"/],
+        [insert(`values ('e', 'order', '1', 'T', null)`), /column "payload"/],
+        [insert(`values ('e', 'order', '1', 'T', '{')`), /invalid input syntax for type json/],
+        [
+          insert(`values ('ok', 'order', '1', 'T', '1'), ('e', 'my order', '1', 'T', '1')`),
+          /topic .* is 'my order'/,
+        ],
+        [insert(`values (repeat('é', 513), 'order', '1', 'T', '1')`), /id must have 1 to 1024 bytes/],
+        [insert(`values ('e', 'order', repeat('x', 1019), 'T', '1')`), /sequence key .* 1 to 1024 bytes/],
+        [insert(`values ('e', 'order', '1', repeat('x', 1025), '1')`), /'type' may have at most 1024/],
+        ...[
+          'null',
+          `'ab'`,
+          `'GOOGle'`,
+          `'1st'`,
+          `'ordér'`,
+          `E'order\\n'`,
+          `'projects/p/order'`,
+          `repeat('t', 256)`,
+        ].map((topic) => [send(`${topic}, ''`), /^The topic/] as const),
+        [send(`'order', null`), /payload is null/],
+        [send(`'order', 17`), /has the type integer/],
+        [send(`'order', repeat('x', 1040000)`), /accepts at most 1040000/],
+        [send(`'order', '', ordering_key => ''`), /ordering key/],
+        [withAttributes(`'[]'`), /must be a JSON object/],
+        [withAttributes(`'{"n": 1}'`), /'n' must be a string/],
+        [withAttributes(`'{"": ""}'`), /name of 1 to 256 bytes/],
+        [withAttributes(`'{"Google": ""}'`), /Pub\/Sub reserves/],
+        [withAttributes(`'{"sequence": "1"}'`), /set by the outbox/],
+        [withAttributes(`'{"delay": "1"}'`), /cannot be combined with sequence_key/],
+        [withAttributes(many(97)), /at most 96 attributes/],
+      ] as const)
+        await assert.rejects(pool.query(statement), { message }, statement);
+      assert.deepEqual(await publish(), []);
+      await pool.query(withAttributes(many(96)));
+      await pool.query(send(`repeat('t', 255), repeat('x', 1030000), repeat('é', 512), repeat('k', 1024)`));
+      assert.equal((await publish()).length, 2);
+    },
+  );
 
   await suite.test(
     "a transaction with too many sequence keys fails before it fills the server's lock table",
@@ -285,18 +299,21 @@ test('writing to the outbox with plain SQL', {
     assert.equal((await publish()).length, 1);
   });
 
-  await suite.test('an ordering key keeps the order without numbering the messages', async () => {
-    const { schema, publish } = await open();
-    const { rows } = await pool.query(
-      `select number from generate_series(1, 40) n,
+  await suite.test(
+    'outbox_send with an ordering_key publishes in order without adding sequence numbers',
+    async () => {
+      const { schema, publish } = await open();
+      const { rows } = await pool.query(
+        `select number from generate_series(1, 40) n,
         ${schema}.outbox_send('order', n::text, n::text, ordering_key => 'a', attributes => '{"delay": "1"}')`,
-    );
-    assert.deepEqual(new Set(rows.map(({ number }) => number)), new Set([null]));
-    assert.deepEqual(
-      (await publish()).map(({ data, attributes, orderingKey }) => [Number(data), attributes, orderingKey]),
-      range(40).map((n) => [n, { delay: '1', dedupId: String(n) }, 'a']),
-    );
-  });
+      );
+      assert.deepEqual(new Set(rows.map(({ number }) => number)), new Set([null]));
+      assert.deepEqual(
+        (await publish()).map(({ data, attributes, orderingKey }) => [Number(data), attributes, orderingKey]),
+        range(40).map((n) => [n, { delay: '1', dedupId: String(n) }, 'a']),
+      );
+    },
+  );
 
   await suite.test(
     'serializable inserts for different aggregates do not conflict in the table',
@@ -316,7 +333,7 @@ test('writing to the outbox with plain SQL', {
   );
 
   await suite.test(
-    'tables from release cd87276a work, and accept inserts in replica mode after migration',
+    'outbox tables from an older release migrate, and then accept inserts in replica sessions',
     async (t) => {
       await pool.query('create database released');
       const { host, port, user } = server.config;

@@ -100,7 +100,9 @@ test("an idle outbox's replication slot retains no WAL while other tables change
   assert.equal(counts.starts, 1);
 });
 
-test('a silent connection is replaced, and the commits that it missed are published', { skip }, async (t) => {
+test('log tailing replaces an unresponsive connection and publishes the commits that it missed', {
+  skip,
+}, async (t) => {
   const { store, config, createPublication, write } = await openOutbox(t, server!);
   await createPublication();
   const proxy = await startSilenceableProxy(t, config.port);
@@ -150,7 +152,9 @@ test('without wal_level=logical the relay warns once and polls', { skip }, async
   assert.match(warnings[0]!, /^wal_level is replica\. Set it to logical .* cloudsql\.logical_decoding/);
 });
 
-test('the tail stops while it would count as a synchronous standby', { skip }, async (t) => {
+test('log tailing pauses while synchronous_standby_names would make it a synchronous standby', {
+  skip,
+}, async (t) => {
   const own = await startPostgres(binaries!, { wal_level: 'logical', synchronous_commit: 'local' });
   t.after(own.close);
   const { store, config, pool, createPublication, slots } = await openOutbox(t, own);
@@ -186,7 +190,9 @@ test('tailing through PgBouncer logs a warning that suggests --direct-url', {
   assert.match(warnings[0]!, /--direct-url/);
 });
 
-test('a tail does not block the shutdown of Postgres, and resumes after a restart', { skip }, async (t) => {
+test('log tailing does not block the shutdown of Postgres, and resumes after a restart', {
+  skip,
+}, async (t) => {
   const own = await startPostgres(binaries!, { wal_level: 'logical' });
   t.after(own.close);
   const { store, config, createPublication, write } = await openOutbox(t, own);

@@ -21,7 +21,7 @@ test('B1: rows are published even if every relay was down for an hour', async ()
   assert.deepEqual(texts().toSorted(), ['a', 'b']);
 });
 
-test('B1: the scan bound never passes a pending row and never moves backwards', async () => {
+test('B1: the time from which the relay scans never passes a pending row and never moves backwards', async () => {
   const { clock, add, relayOf, store, failing, texts } = world();
   const relay = relayOf();
   await relay.sweep({ signal });
@@ -64,7 +64,7 @@ test('B2: a blocked stream with more than a page of old rows does not delay othe
   assert.deepEqual([first.due, first.done, first.blocked, first.isWhole], [253, 2, 1, true]);
 });
 
-test('B3: a transaction whose commit was applied and whose reply was lost has one number and one row', async () => {
+test('B3: a transaction whose commit reply was lost adds one row with one sequence number', async () => {
   let lost = false;
   const { clock, store, add } = world({
     async network(request, send) {
@@ -107,7 +107,7 @@ test("B4: afterCommit leaves its row to another relay that holds the key's lease
   assert.deepEqual(texts(), ['a', 'b']);
 });
 
-test('B5: one publish is outstanding for each key, and keys do not wait for each other', async () => {
+test('B5: the relay publishes one message at a time per key, and keys do not wait for each other', async () => {
   const { clock, relayOf, add, failing, texts, mostOutstanding } = world();
   for (const text of ['a', 'b', 'c']) await add(text, K);
   await add('x', { sequenceKey: 'other' });
@@ -117,7 +117,7 @@ test('B5: one publish is outstanding for each key, and keys do not wait for each
   assert.equal(mostOutstanding(), 1);
 });
 
-test("B6: row timestamps and the scan bound use the store's clock, not the process's clock", async () => {
+test("B6: row timestamps and the relay's scan position use the store's clock, not the process's clock", async () => {
   const { clock, store, relayOf, texts } = world();
   for (const skewMs of [-240_000, 240_000, 86_400_000]) {
     const skewed = { ...clock, now: () => clock.now() + skewMs };
@@ -350,7 +350,7 @@ test('the relay loop survives store failures and ends when its signal is aborted
   assert.deepEqual(texts(), ['a', 'b']);
 });
 
-test('a relay pass that runs out of time does not move the scan bound past the remaining rows', async () => {
+test('a relay pass that runs out of time does not move its scan position past unpublished rows', async () => {
   const { clock, add, relayOf, store, failing, texts } = world();
   for (let row = 0; row < 30; row += 1) await add(`${row}`, { sequenceKey: `k${row}` });
   for (let row = 0; row < 30; row += 1) failing.set(`${row}`, [{ milliseconds: 1_000 }]);

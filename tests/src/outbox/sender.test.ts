@@ -77,7 +77,7 @@ test('an invalid message fails only its own send', async () => {
   );
 });
 
-test('a send that fails during a store outage does not use up a number', async () => {
+test('a send that fails during a store outage does not use up a sequence number', async () => {
   const { send, outage } = senderWithOutage();
   assert.deepEqual(await send('k', message('a')), [1]);
   outage.isDown = true;

@@ -40,7 +40,7 @@ for (const slot of [K, {}]) {
     assert.deepEqual(texts(), []);
   });
 
-  test(`${name}: reserving a slot again makes the first slot fail with SLOT_USED`, async () => {
+  test(`${name}: a second reserve in a transaction makes the first reservation fail with SLOT_USED`, async () => {
     const { clock, store } = world();
     const box = outbox(store, { clock });
     let slots: OutboxSlot[] = [];
@@ -75,7 +75,7 @@ for (const slot of [K, {}]) {
   });
 }
 
-test('an unused slot takes no sequence number and delays no other message', async () => {
+test('a reservation that adds no message takes no sequence number and delays no other message', async () => {
   const { clock, store, add, relayOf, texts } = world();
   const box = outbox(store, { clock });
   await store.transact(async (transaction) => {
@@ -87,7 +87,7 @@ test('an unused slot takes no sequence number and delays no other message', asyn
   assert.deepEqual(texts(), ['a']);
 });
 
-test('the same call ID is independent for each sequenceKey and for unordered calls', async () => {
+test('reserve detects a repeated ID only within the same sequenceKey, or among unordered messages', async () => {
   const { add, store } = world();
   for (const slot of [{ sequenceKey: 'a' }, { sequenceKey: 'b' }, {}]) {
     assert.equal((await add('x', { ...slot, id: 'one' })).isRepeat, false);

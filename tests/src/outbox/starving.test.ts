@@ -140,7 +140,7 @@ test('a blocked stream with a large backlog does not starve other streams in its
       return pending(...asked);
     },
   });
-  // Each pass parks a page of 25 rows and two pages of 400, which is 825 of the 3,000 rows.
+  // Each pass removes one page of 25 rows and two pages of 400 from later scans, which is 825 of the 3,000 rows.
   for (let pass = 0; pass < 5; pass += 1) {
     await clock.until(relayOf().sweep({ signal, deadline: clock.monotonic() + 3_000 }));
   }
@@ -162,7 +162,7 @@ test('a relay pass tries each failing row once and then ends', async () => {
   assert.deepEqual([isWhole, failed, tried.length, new Set(tried).size], [true, 900, 900, 900]);
 });
 
-test('a relay pass stops within an inbox row group at its deadline, and the next pass continues it', async () => {
+test("a relay pass that times out partway through one inbox handler's messages is resumed by the next", async () => {
   const { clock, store, failing, relayOf, texts } = world();
   const all = Array.from({ length: 9 }, (_, row) => `g.w.${row}`);
   const rows = all.map((id) => {

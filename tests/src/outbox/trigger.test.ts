@@ -102,7 +102,7 @@ suite('a trigger on the outbox', () => {
     );
   });
 
-  test('the sweep publishes a row whose event was lost, after its writer’s lease has expired', async () => {
+  test('the sweep publishes a row whose trigger event was lost, after its writer’s lease has expired', async () => {
     stack.faults.set({ rules: [{ service: 'firestore', method: 'trigger', action: { type: 'lose' } }] });
     await commitAndDie('a');
     await until(() => stack.faults.log().length === 1);
@@ -135,7 +135,7 @@ suite('a trigger on the outbox', () => {
     assert.deepEqual(texts(), ['a']);
   });
 
-  test('an event whose publish fails is redelivered and then publishes its row', async () => {
+  test('a trigger event whose publish fails is redelivered and then publishes its row', async () => {
     isDown = true;
     await commitAndDie('a');
     assert.deepEqual(await answers(1), ['failed']);

@@ -89,7 +89,7 @@ for (const [name, open] of servers) {
       }
     });
 
-    test('after a failed done, the payload is either still readable or marked as done', async () => {
+    test('after a call to done() fails, the payload is either still readable or marked as done', async () => {
       for (const how of ['refused', 'reply lost'] as const) {
         const ref = await put(bytesOf(2_000_000));
         subject.failCommit(1, how);
@@ -144,7 +144,7 @@ for (const [name, open] of servers) {
       }
     });
 
-    test('a missing or altered chunk fails with PAYLOAD_DAMAGED, and done still succeeds', async () => {
+    test('get fails with PAYLOAD_DAMAGED for a missing or altered chunk, and done() still succeeds', async () => {
       const kept = await subject.storedBytes();
       for (const change of ['missing', 'changed', 'shorter', 'moved'] as const) {
         const ref = await put(bytesOf(2_000_000));

@@ -91,7 +91,7 @@ async function post(path: string, body: object = {}): Promise<{ id: string }> {
 /** Counts the unacknowledged messages of all subscriptions. */
 const backlog = (): number => (stack.state().pubsub as { backlog: number }).backlog;
 
-test('selectors give messages without attributes deduplication, delay and ordering', async (t) => {
+test('selectors read the dedup ID, delay and sequence from the body of a message without attributes', async (t) => {
   const booked = await watch(t, 'booked');
   // The first three IDs round to the same double. Joined with "/", the two keys would be equal.
   const entry = (id: string, key: string, number: number, wait: string): string =>
@@ -138,7 +138,7 @@ test('a body that a selector cannot read is dead-lettered, and a repeated ID is 
   }
 });
 
-test('a burst is debounced, and a key with continuous edits is delivered at maxWait', async (t) => {
+test("debounce delivers only a key's last edit, and no later than maxWait if edits continue", async (t) => {
   const settled = await watch(t, 'settled');
   for (const edit of [1, 2, 3]) await publish('edits', { id: 'quiet', edit });
   // Edits at 0, 40, 80, 120 and 160 s. Without maxWait, the last would be due at 220 s.
@@ -155,7 +155,7 @@ test('a burst is debounced, and a key with continuous edits is delivered at maxW
   assert.deepEqual(bodies(settled), expected);
 });
 
-test('expiry counts from the due time, and Desk relaunches an expired message without a new delay', async (t) => {
+test('a delayed message expires relative to its due time, and a Desk relaunch does not delay it again', async (t) => {
   const [sent, letters] = [await watch(t, 'sent'), await watch(t, 'codes-dead-letters')];
   await publish('requested', { wait: '5m' });
   await stack.clock.advance(6 * MINUTE_MS);

@@ -81,7 +81,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     assert.deepEqual(await query('a test', 'select 1 as one'), [{ one: 1 }]);
   });
 
-  test('the reserved connection is reopened after a denied login', async (t) => {
+  test("the store's dedicated connection is reopened after Postgres denied its login", async (t) => {
     await admin.query('create role rotated nologin');
     const pool = new Pool({ ...server.config, user: 'rotated' });
     const clock = virtualClock();
@@ -119,7 +119,7 @@ suite('connections to Postgres', { skip: binaries === undefined && 'no postgres 
     assert.equal((await admin.query('select from effect')).rowCount, 0);
   });
 
-  test('a statement timeout counts as an attempt', async () => {
+  test("a Postgres statement timeout counts against a message's attempt limit", async () => {
     const slow = inTransaction(admin, async (tx) => {
       await tx.query('set local statement_timeout = 1');
       await tx.query('select pg_sleep(60)');

@@ -69,7 +69,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     }
   }
 
-  test('work completes and leaves no backend if a connection goes silent at any statement', async (t) => {
+  test('every store recovers and leaks no server connection if a connection hangs at any statement', async (t) => {
     const statements = await runSilencing(0, 'request');
     assert.ok(statements >= 25, `${statements} statements`);
     t.diagnostic(`${statements} statements`);
@@ -82,7 +82,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     await Promise.all(Array.from({ length: CONCURRENT_CASES }, run));
   });
 
-  test('a stopped process loses its locks and its connection', async (t) => {
+  test('Postgres releases the locks and the transaction of a process that is paused by SIGSTOP', async (t) => {
     await migrateAll(admin, 'stopped');
     const stores = storesIn(admin, 'stopped');
     const { ref } = aRecord();
@@ -134,7 +134,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     });
   }
 
-  test('an idle backend is not terminated after a pooler has reclaimed it from an abandoned client', async () => {
+  test('abandoning a client does not terminate a server connection that a pooler has already reclaimed', async () => {
     const pooled = await admin.connect();
     // Behind a pooler, the client's process ID is not the backend's.
     const abandoned = { processID: 1 };
@@ -168,7 +168,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     assert.deepEqual(await queued, [{ one: 1 }]);
   });
 
-  test('a silent LISTEN connection is replaced, and does not delay shutdown', async (t) => {
+  test('an unresponsive LISTEN connection is replaced, and does not delay shutdown', async (t) => {
     const proxy = await startSilentProxy(server.port);
     t.after(proxy.close);
     const [clock, stop] = [virtualClock(), new AbortController()];
@@ -189,7 +189,7 @@ suite('liveness in Postgres', { skip: binaries === undefined && 'no postgres on 
     await clock.until(done);
   });
 
-  test('a transaction keeps stricter session limits, and leaves the session unchanged', async (t) => {
+  test("inTransaction keeps a stricter statement_timeout, and restores the session's timeouts afterwards", async (t) => {
     const pool = poolOf({ ...server.config, max: 1, statement_timeout: 90_000 });
     t.after(() => pool.end());
     const limits = `select current_setting('statement_timeout') as statement,

@@ -82,7 +82,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
     assert.deepEqual(rows, []);
   });
 
-  test('commands accept a socket URL, and --also grants the other schemas', async () => {
+  test('migrate commands accept a Unix socket URL, and --grant also applies to the stores in --also', async () => {
     await admin.query('create role "app-worker"');
     const url = `postgresql://postgres@/postgres?host=${sockets}&port=${server.port}`;
     const commands = [
@@ -133,7 +133,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
     await assert.rejects(storesIn(admin, 'exact').outbox.streamOf('a\ud83d'), /lone surrogate/);
   });
 
-  test('a malformed statement counts as an attempt', async () => {
+  test("a malformed SQL statement counts against a message's attempt limit", async () => {
     await assert.rejects(
       inTransaction(admin, (tx) => tx.query('select $1::int, $2::int', [1])),
       countsAsAttempt,
@@ -165,7 +165,7 @@ suite('managed Postgres', { skip: binaries === undefined && 'no postgres on this
     admin.query(`insert into ${schema}.saga_step (id, consumer, saga, saga_id, step, state, reply, written_ms, expires_ms)
       select gen_random_uuid(), '', '', '', '', 'done', '', 0, 0 from generate_series(1, ${rows})`);
 
-  test('tidy deletes a backlog of any size, and keeps outbox rows for 8 days', async () => {
+  test("the outbox's tidy() deletes all expired rows in one call, and keeps sent rows for 8 days", async () => {
     await migrateAll(admin, 'backlog');
     await addSentRows('backlog', 21_000, 8 * 24 + 1);
     await addSentRows('backlog', 1, 8 * 24 - 1);

@@ -27,7 +27,7 @@ async function cli(args: readonly string[]): Promise<string> {
   return outputOf((await parsed.command.run(parsed.request)) as CommandOutput, false);
 }
 
-test('printed SQL creates and upgrades the same schemas as migrate', {
+test('the SQL from migrate --print creates and upgrades the same schemas as migrate', {
   skip: !hasTools && 'needs Postgres and pg_dump',
 }, async (t) => {
   assert.ok(binaries !== undefined);
@@ -74,7 +74,7 @@ test('printed SQL creates and upgrades the same schemas as migrate', {
     );
   }
 
-  await t.test('a printed script that fails creates no schema', async () => {
+  await t.test('a script from migrate --print that fails partway creates no schema', async () => {
     const failing = await cli(['outbox', 'migrate', '--print', '--grant', 'nobody']);
     assert.throws(() => psql('postgres', failing), /role "nobody" does not exist/);
     assert.equal(psql('postgres', `select count(*) from pg_namespace where nspname = 'outbox'`), '0\n');

@@ -366,7 +366,7 @@ test('publishBatch rejects mixed topics or ordering keys without a request', asy
   assert.equal(requests.length, 0);
 });
 
-test('publishBatch treats a missing ID as an unknown outcome', async (t) => {
+test('publishBatch fails with PUBLISH_UNCONFIRMED if the response lacks a message ID', async (t) => {
   const { publisher } = await fake(t, (_, answer) => answer(null, ['id-0']));
   await assert.rejects(async () => publisher.publishBatch?.([out('a'), out('b')]), {
     code: 'PUBLISH_UNCONFIRMED',

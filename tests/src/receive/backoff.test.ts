@@ -155,7 +155,7 @@ test('close immediately nacks the messages that are backing off', async () => {
   assert.equal(clock.pending(), 0, 'a timer was left');
 });
 
-test('messages that back off beyond maxWaiting occupy handler slots', async () => {
+test('once maxWaiting messages are backing off, further failed messages occupy handler slots', async () => {
   const { send, runs, run, close, flow } = startReceiver(failing, {
     concurrency: 2,
     maxWaiting: 1,
@@ -173,7 +173,7 @@ test('messages that back off beyond maxWaiting occupy handler slots', async () =
 
 const rateLimited: Handler = async ({ id }) => (id === 'healthy' ? ack() : retry(new Error('429'), '20s'));
 
-test('long requested delays do not block other messages, and no handler runs early', async () => {
+test('a long retry delay from a handler is honored without blocking other messages', async () => {
   const { send, runs, run, close, lines, answers } = startReceiver(rateLimited, {
     concurrency: 2,
     maxWaiting: 1,
@@ -191,7 +191,7 @@ test('long requested delays do not block other messages, and no handler runs ear
   await close();
 });
 
-test('without a retry policy, early nacks do not use up the attempts of a dead-letter policy', async () => {
+test("a long retry delay does not use up a dead-letter policy's attempts through repeated nacks", async () => {
   const { send, run, close, answers } = startReceiver(rateLimited, { maxWaiting: 0 });
   send('a', 1);
   await run(10_000);
@@ -261,7 +261,7 @@ test('the receiver keeps running if the handler only sometimes returns no outcom
   await close();
 });
 
-test('the backoff tracks a bounded number of failed messages', () => {
+test('the nack backoff forgets old message IDs, so that its memory use stays bounded', () => {
   const pauses = createNackBackoff({ min: '1s', max: '8s' }, 3_600_000);
   const failed = (id: string): number =>
     pauses.failed(id, { kind: 'retry', error: new Error('no') }, 3_600_000);

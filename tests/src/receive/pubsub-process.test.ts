@@ -35,7 +35,7 @@ function start(t: TestContext, address: string, ...args: string[]) {
   return { child, heard, exited };
 }
 
-test('on SIGTERM, a receiver acks its running message, nacks waiting messages and exits by the signal', async (t) => {
+test('on SIGTERM, a receiver acks its running message, nacks waiting messages and then exits', async (t) => {
   const { server, publish } = await setUp(t);
   const { child, heard, exited } = start(t, server.address);
   await publish('a');
@@ -53,7 +53,7 @@ test('on SIGTERM, a receiver acks its running message, nacks waiting messages an
   assert.equal(server.stats().backlog, 1, 'a is acked, b is given back');
 });
 
-test('a process with its own SIGTERM listener is drained and controls its own exit', async (t) => {
+test('if the application handles SIGTERM itself, the receiver drains without exiting the process', async (t) => {
   const { server, publish } = await setUp(t);
   const { child, heard, exited } = start(t, server.address, 'own listener');
   await publish('a');

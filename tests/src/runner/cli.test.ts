@@ -119,7 +119,7 @@ test('a test file whose process is killed counts as a failure', (t) => {
   assert.match(lines.at(-1) ?? '', /^[12] passed, 1 failed, 0 skipped$/, out);
 });
 
-test('leaked reports a leftover process with the test file that started it', {
+test('the leak check reports a leftover process and names the test file that started it', {
   skip: process.platform !== 'linux' && 'no /proc',
 }, async (t) => {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1_000)'], {
@@ -159,7 +159,7 @@ test('the runner runs only the named files and rejects a path that is not a test
   );
 });
 
-test('--searches selects files that read the schedule count, and --long selects mutants and kills', (t) => {
+test('--searches selects the randomized test files, and --long selects mutant and process-kill tests', (t) => {
   // Uses a variable, so that the runner does not classify this file as a search.
   const name = 'TEST_SCHEDULES';
   const search = `${IMPORTS}test(\`\${process.env['${name}']} schedules\`, () => {});\n`;
@@ -173,7 +173,7 @@ test('--searches selects files that read the schedule count, and --long selects 
   assert.equal(long.lines.at(-1), '2 passed, 0 failed, 0 skipped');
 });
 
-test('mutant and kill tests are not run by default, but run with --searches or by name', (t) => {
+test('mutant and process-kill tests are skipped by default, and run with --searches or by file name', (t) => {
   const files = { 'a.test.ts': PASSES, 'mutants.test.ts': PASSES, 'kills.test.ts': PASSES };
   const passed = (...args: string[]) => suite(t, files, ...args).lines.at(-1);
   assert.equal(passed(), '1 passed, 0 failed, 0 skipped');
@@ -181,7 +181,7 @@ test('mutant and kill tests are not run by default, but run with --searches or b
   assert.equal(passed('one/src/kills.test.ts'), '1 passed, 0 failed, 0 skipped');
 });
 
-test('a file in a lane runs only with its lane, and an unknown lane is an error', (t) => {
+test('a test file assigned to a --lane group runs only with that flag, and an unknown group is an error', (t) => {
   const files = { 'a.test.ts': PASSES, 'b.test.ts': PASSES, '../../packaging/src/c.test.ts': PASSES };
   const passed = (...args: string[]) => suite(t, files, ...args).lines.at(-1);
   assert.equal(passed(), '2 passed, 0 failed, 0 skipped');

@@ -8,7 +8,7 @@ import { testFiles } from './test-files.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
-test('every pattern of a lane matches a test file', () => {
+test('every file pattern of a --lane test group matches at least one test file', () => {
   const files = testFiles(ROOT);
   const patterns = Object.values(LANES).flat();
   assert.deepEqual(
@@ -17,6 +17,6 @@ test('every pattern of a lane matches a test file', () => {
   );
 });
 
-test('CI runs all lanes', () => {
+test('the CI script runs every test group with --lane all', () => {
   assert.match(readFileSync(join(ROOT, '.ci/run'), 'utf8'), /^npm test -- --lane all$/m);
 });

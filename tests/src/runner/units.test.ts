@@ -8,7 +8,7 @@ import { testFiles } from './test-files.ts';
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const UNITS = units(ROOT, testFiles(ROOT));
 
-test('the units cover every test file of the repository, each once', () => {
+test('the test runner assigns every test file in the repository to exactly one process', () => {
   const everywhere = globSync('**/*.test.ts', {
     cwd: ROOT,
     // The projects in examples/projects have their own test runners.
@@ -19,7 +19,7 @@ test('the units cover every test file of the repository, each once', () => {
   assert.deepEqual(planned.toSorted(), everywhere.toSorted());
 });
 
-test('a unit has at most 20 files if it is shared, and otherwise one file', () => {
+test('the test runner puts at most 20 files in a shared process, and one file in an isolated process', () => {
   for (const { isShared, files } of UNITS) {
     assert.ok(files.length > 0 && files.length <= (isShared ? 20 : 1), files.join(' '));
   }

@@ -33,7 +33,7 @@ const credit: ParticipantStep<Transaction> = {
   },
 };
 
-test('an undo that adds its amount back commutes in all 19 orders of two sagas', async () => {
+test('checkCommutes accepts an undo that adds its amount back, in all 19 interleavings of two sagas', async () => {
   assert.equal(await check(credit), 19);
 });
 
@@ -53,11 +53,11 @@ test('checkCommutes reports the shortest failing order for an undo that restores
   await assert.rejects(check(restoring), { message: lines.join('\n') });
 });
 
-test('checkCommutes compares mutually exclusive sagas only in the orders that the step accepts', async () => {
+test('checkCommutes skips interleavings in which the step refuses one of two conflicting sagas', async () => {
   assert.equal(await check(credit, [60, 70]), 9);
 });
 
-test('checkCommutes fails if a body is always refused or an undo is refused', async () => {
+test('checkCommutes fails if the step refuses a sample command in every order, or refuses an undo', async () => {
   await assert.rejects(check(credit, [10, 200]), /refuses bodies\[1\] in every order/);
   await assert.rejects(
     check({ ...credit, undo: async () => refused('NO') }),
@@ -65,7 +65,7 @@ test('checkCommutes fails if a body is always refused or an undo is refused', as
   );
 });
 
-test('checkCommutes rejects a single body and a step without an undo', async () => {
+test('checkCommutes rejects fewer than two sample commands, and a step without an undo', async () => {
   await assert.rejects(check(credit, [10]), /bodies is .*Expected: an array of 2 to 3/);
   await assert.rejects(check({ do: async () => done() }), /step.undo is undefined/);
 });

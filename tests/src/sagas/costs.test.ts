@@ -46,7 +46,7 @@ function sagaOf(steps: number) {
   return saga;
 }
 
-test('a saga step costs 2 reads, 8 writes and 2 deletes in addition to its own operations', async (t) => {
+test('the library adds 2 Firestore reads, 8 writes and 2 deletes to each saga step', async (t) => {
   const ground = await firestoreGround();
   t.after(() => ground.close());
   const counts = counted(ground.firestore);

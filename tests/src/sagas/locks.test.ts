@@ -47,7 +47,7 @@ suite('saga locks and rereads on Firestore', () => {
     assert.deepEqual(await locks.heldBy('order', '17'), []);
   });
 
-  test('take fails with LOCK_TAKEN if another saga holds the lock or the document is missing', async () => {
+  test('taking a lock fails with LOCK_TAKEN if another saga holds it or the document is missing', async () => {
     const { locks, ref } = await account();
     await ref.update({ lockedBy: 'order/18' });
     for (const id of ['a', 'none']) {

@@ -15,7 +15,7 @@ const found = [];
 for (const mutant of [...mutants, forgetful]) found.push({ ...mutant, program: await firstBroken(mutant) });
 
 for (const { name, breaks, program } of found) {
-  test(`programs detect the mutant "${name}", which breaks "${breaks}"`, (t) => {
+  test(`random saga scenarios show that the mutant "${name}" breaks the invariant "${breaks}"`, (t) => {
     assert.ok(program !== undefined, `not in ${PROGRAMS.numRuns} programs`);
     t.diagnostic(`by program ${program}`);
   });

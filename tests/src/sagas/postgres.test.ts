@@ -55,7 +55,7 @@ function contracts(name: string, open: () => Promise<PostgresGround>): void {
 }
 
 function unusualValues(name: string, open: () => Promise<PostgresGround>): void {
-  test(`saga stores with unusual values in ${name}`, async (t) => {
+  test(`the saga stores handle NUL characters and large instances in ${name}`, async (t) => {
     const { inbox, store, records, traces, close } = await open();
     t.after(close);
 
@@ -87,17 +87,20 @@ function unusualValues(name: string, open: () => Promise<PostgresGround>): void 
       assert.deepEqual([head?.end, rows.map(({ dedupId }) => dedupId)], ['completed', [String.raw`d\u{0}`]]);
     });
 
-    await t.test('a page of large instances ends early, and the next page has the rest', async () => {
-      const data = JSON.stringify('x'.repeat(850_000));
-      await inTransaction(inbox, async (tx) => {
-        for (let n = 0; n < 12; n += 1)
-          store.writeIn(tx, anInstance({ ref: { consumer: 'large', saga: 'order', id: String(n) }, data }));
-      });
-      const query = { consumer: 'large', limit: 100 };
-      const page = await store.list(query);
-      const rest = await store.list({ ...query, after: page.next ?? '' });
-      assert.deepEqual([page.items.length, rest.items.length, rest.next], [10, 2, undefined]);
-    });
+    await t.test(
+      'list returns a short page if saga instances are large, and the next page has the rest',
+      async () => {
+        const data = JSON.stringify('x'.repeat(850_000));
+        await inTransaction(inbox, async (tx) => {
+          for (let n = 0; n < 12; n += 1)
+            store.writeIn(tx, anInstance({ ref: { consumer: 'large', saga: 'order', id: String(n) }, data }));
+        });
+        const query = { consumer: 'large', limit: 100 };
+        const page = await store.list(query);
+        const rest = await store.list({ ...query, after: page.next ?? '' });
+        assert.deepEqual([page.items.length, rest.items.length, rest.next], [10, 2, undefined]);
+      },
+    );
   });
 }
 
@@ -131,7 +134,7 @@ if (first === undefined || program === undefined) {
 }
 
 if (first !== undefined) {
-  test('cleanup deletes expired ended instances and step records, but no open instance', async (t) => {
+  test('cleanup deletes finished sagas and step records after their retention, but keeps running sagas', async (t) => {
     const server = await startPostgres(first);
     const ground = await postgresGround(server.config, () => server.close());
     t.after(ground.close);

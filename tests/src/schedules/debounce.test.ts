@@ -11,7 +11,7 @@ const KEY = { key: 'k' };
 const LARGE = 'x'.repeat(200_000);
 const secondsOf = (times: readonly number[]): number[] => times.map((ms) => (ms - START) / 1_000);
 
-test('a busy key is delivered every maxWait, and a quiet key after wait', async () => {
+test('a key with continuous messages is delivered every maxWait, and an idle key after wait', async () => {
   const stage = play({ debounce: window });
   await stage.deliver(stage.message({ key: 'quiet' }, 'quiet'));
   for (let second = 0; second < 72; second += 4) {
@@ -24,7 +24,7 @@ test('a busy key is delivered every maxWait, and a quiet key after wait', async 
   assert.deepEqual(stage.passed, []);
 });
 
-test('a redelivery and an older message leave the entry unchanged', async () => {
+test("a redelivery or an older message does not change a key's pending debounced message", async () => {
   const stage = play({ debounce: window });
   const [older, newer] = [stage.message(KEY, 'older'), stage.message(KEY, 'newer')];
   await stage.deliver(newer);
@@ -39,7 +39,7 @@ test('a redelivery and an older message leave the entry unchanged', async () => 
 });
 
 for (const data of ['small', LARGE]) {
-  test(`debounce adds only the wait to the time of a ${data.length}-byte message from a backlog`, async () => {
+  test(`a debounced ${data.length}-byte message from a backlog has deliveredAfter = publish time + wait`, async () => {
     const stage = play({ debounce: window, payloads: memoryPayloads({ clock: virtualClock(START) }) });
     await stage.deliver({ ...stage.message(KEY, data), publishTime: new Date(START - 30 * 86_400_000) });
     await stage.clock.advance(10_000);

@@ -101,7 +101,7 @@ suite('schedules over Firestore', () => {
     assert.equal(await expiry(), null);
   });
 
-  test('if a cancel races with the task, exactly one wins and both report the result', async () => {
+  test('if a cancel races with delivery, either the task is dropped or the cancel returns tooLate', async () => {
     for (let round = 0; round < 8; round += 1) {
       const { api, ledger, id } = setUp();
       const { firestore } = opened;

@@ -151,7 +151,7 @@ const writers: readonly Readonly<{
 ];
 
 for (const { name, write, success, late, mayBoth } of writers) {
-  test(`if ${name} during a dispatch, the reported result is true in every interleaving`, async (t) => {
+  test(`if ${name} a schedule while it fires, the returned result matches what is published`, async (t) => {
     const seen = new Set<string>();
     for (const order of orders(STEPS.task, STEPS.writer)) {
       const { said, before, status, published, state } = await race(order, write);

@@ -18,7 +18,7 @@ test('without faults, schedules are delivered on time as the reference model pre
   );
 });
 
-test('under random faults, no schedule fires early or after a cancel, and the last one is delivered', async () => {
+test("under random faults, a key's latest schedule is delivered, and never early or after a cancel", async () => {
   await fc.assert(
     fc.asyncProperty(programs, async (program) => {
       const history = await runProgram({}, program);

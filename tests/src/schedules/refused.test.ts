@@ -72,7 +72,7 @@ test('a message whose task was rejected is scheduled if it is redelivered after 
   assert.deepEqual([published(), dead.published], [['hello'], []]);
 });
 
-test('a newer cancel makes a message whose task was rejected stale', async () => {
+test('a redelivered message whose task was rejected is dropped if its key was cancelled meanwhile', async () => {
   const { clock, deliver, message, repaired, published, entry } = refusing();
   const refused = message({ scheduleKey: 'k', delay: '60' });
   await deliver(refused);
@@ -85,7 +85,7 @@ test('a newer cancel makes a message whose task was rejected stale', async () =>
   assert.deepEqual([published(), entry('k')?.state], [[], 'cancelled']);
 });
 
-test('the payload of a message whose task was rejected is marked as done', async () => {
+test("a large message's stored payload is released if the queue rejects its task", async () => {
   const ended: string[] = [];
   const { deliver, message } = refusing(({ id }) => ended.push(id));
   await deliver(message({ scheduleKey: 'k', delay: '60' }, 'x'.repeat(200_000)));
@@ -148,7 +148,7 @@ test('reopen delivers a refused schedule after the queue is fixed', async () => 
   }
 });
 
-test('replacing or cancelling a refused schedule marks its payload as done', async () => {
+test('replacing or cancelling a schedule whose task was rejected releases its stored payload', async () => {
   for (const way of ['replace', 'cancel'] as const) {
     const { clock, put, sweepLogging, schedules, memory, repaired, published, ended } = program();
     await put('x'.repeat(200_000));

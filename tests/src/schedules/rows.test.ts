@@ -9,7 +9,7 @@ const KEY = 'invoice/17';
 const at = (seconds: number) => new Date(START + seconds * 1_000).toISOString();
 const lost = (): TransientError => new TransientError('LOST', 'reply lost');
 
-test('L1: a message with a scheduleKey and no delay goes through the ledger and replaces the schedule', async () => {
+test("L1: a message with a scheduleKey and no delay replaces the key's pending schedule", async () => {
   const { clock, deliver, message, passed, published } = play();
   await deliver(message({ scheduleKey: KEY, delay: '10' }, 'M0'));
   await clock.advance(1_000);
@@ -31,7 +31,7 @@ test('L1: a message that was cancelled is not delivered by a redelivery after it
   assert.deepEqual([published(), passed.length, entry(KEY)?.state], [[], 0, 'cancelled']);
 });
 
-test('L2: a delayed message keeps its dedupId on redelivery, and a ledger entry prevents the copy', async () => {
+test('L2: a redelivered delayed message repeats with the same dedupId, unless ledgerFor is "all"', async () => {
   for (const ledgerFor of ['keys', 'all'] as const) {
     const { clock, deliver, message, passed, target } = play({ ledgerFor });
     const received = message({ delay: '10' }, 'M0');
@@ -93,7 +93,7 @@ test('L3: put and cancel return tooLate while a replaced schedule may still be p
   assert.equal(entry(KEY)?.state, 'cancelled');
 });
 
-test('L4: a cancel that arrives after delivery still makes older messages stale', async () => {
+test('L4: a cancel that arrives after delivery still causes older messages of its key to be dropped', async () => {
   const { clock, deliver, message, published, entry } = play();
   await deliver(message({ scheduleKey: KEY, delay: '10' }, 'M0'));
   const m1 = message({ scheduleKey: KEY, delay: '30' }, 'M1');
@@ -163,7 +163,7 @@ test('L7: afterCommit does not overwrite an entry that was delivered or cancelle
   }
 });
 
-test('L8: the sweep recreates a task that was lost while firing, after the lease and grace period', async () => {
+test('L8: the sweep recreates a task that was lost during delivery, after its lease and grace period', async () => {
   const { clock, deliver, dispatch, message, memory, sweep, tasks, entry, published } = play({
     dispatches: false,
   });
@@ -195,7 +195,7 @@ test('L8: the sweep backs off when it recreates tasks for a queue that is stoppe
   assert.deepEqual(published(), ['M0']);
 });
 
-test('L9: a fast clock causes no early delivery, and a slow clock causes no task loop', async () => {
+test('L9: a fast clock does not deliver a schedule early, and a slow clock does not create endless tasks', async () => {
   // The longest hop is 29.5 days, so the first task for `hop` runs seconds before its due time.
   const delays = { soon: 10, plain: 15, hop: 29.5 * 86_400 + 30, far: 40 * 86_400 };
   for (const skewMs of [20_000, -20_000]) {
@@ -214,7 +214,7 @@ test('L9: a fast clock causes no early delivery, and a slow clock causes no task
   }
 });
 
-test("L10: an ended schedule's entry still rejects redeliveries after 31 days", async () => {
+test('L10: a delivered or cancelled schedule still drops redeliveries of its message after 31 days', async () => {
   const { clock, deliver, message, published } = play();
   const m0 = message({ scheduleKey: KEY, delay: '10' }, 'M0');
   const cancelled = message({ scheduleKey: 'other', delay: '10' }, 'M1');
@@ -228,7 +228,7 @@ test("L10: an ended schedule's entry still rejects redeliveries after 31 days", 
   assert.deepEqual(published(), ['M0']);
 });
 
-test('L11: a task delivers its message even if its entry is still marked unscheduled', async () => {
+test("L11: a task delivers its message even if the ledger never recorded the task's creation", async () => {
   const { clock, memory, schedules, tasks, entry, published } = play();
   const change = await memory.transact((tx) => schedules.put(tx, KEY, { data: 'P', delay: '5s' }));
   const { change: commit } = memory;

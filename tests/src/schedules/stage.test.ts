@@ -38,7 +38,7 @@ test('a message with a scheduleKey and no delay is published immediately and onl
   assert.deepEqual([published(), tasks.created.length], [['hello'], 1]);
 });
 
-test("a redelivery before the due time reuses the entry's generation and creates no second task", async () => {
+test('a redelivery before the due time keeps the existing schedule and creates no second task', async () => {
   const { deliver, message, tasks, entry } = play();
   tasks.failOn(1, 'reply lost');
   const received = message({ scheduleKey: KEY, delay: '60' });
@@ -176,7 +176,7 @@ test('the republisher rejects a publishTimeout above 30 s if it has a ledger', (
   assert.throws(() => play({ republisher }), refusal('publishTimeout'));
 });
 
-test('markDelivered succeeds only for the current generation and the latest firing token', () => {
+test('markDelivered has no effect if the schedule was replaced or another task run took it over', () => {
   const firing = anEntry({ state: 'firing', firing: { token: 'second', untilMs: 1 } });
   const { generation } = firing;
   assert.equal(markDelivered({ generation, token: 'first' })(firing, 2).answer, 'movedOn');
@@ -195,7 +195,7 @@ test('a publish with an unknown result is repeated after the lease, with the sam
   assert.equal(entry(KEY)?.state, 'delivered');
 });
 
-test('a message whose publish fails permanently is dead-lettered, and its entry ends', async () => {
+test('a scheduled message whose publish fails permanently is dead-lettered and never swept again', async () => {
   const { clock, deliver, message, sweep, dead, entry, target } = play();
   const attributes = { scheduleKey: KEY, delay: '1' };
   Object.assign(target, { publish: () => Promise.reject(new PermanentError('TOPIC_MISSING', 'gone')) });
@@ -222,7 +222,7 @@ test('a scheduled message that fails its last queue attempt is recovered by the 
   assert.deepEqual(published(), ['hello']);
 });
 
-test('a hop creates no further task after its schedule is cancelled', async () => {
+test('a 90-day schedule creates no follow-up task after it is cancelled', async () => {
   const { clock, deliver, message, tasks } = play();
   await deliver(message({ scheduleKey: KEY, delay: String(90 * 86_400) }));
   await clock.advance(86_400_000);

@@ -60,7 +60,7 @@ for (const [name, open] of firestoreServers('off')) {
   });
 }
 
-test('take times out with STORE_UNAVAILABLE while the server is down, and recovers afterwards', async () => {
+test('a counter request fails with STORE_UNAVAILABLE while Firestore is down, and recovers afterwards', async () => {
   const port = await freePort();
   const firestore = clientOf(`127.0.0.1:${port}`);
   const running: Promise<unknown>[] = [];

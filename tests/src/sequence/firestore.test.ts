@@ -85,7 +85,7 @@ async function besideOthers(): Promise<CounterStore> {
   return knowing;
 }
 
-test('B14: by default, a number is taken on the fifth attempt after four aborted commits', async () => {
+test('B14: by default, the sequencer still returns a number after four aborted commits', async () => {
   const { next } = sequencer(firestoreCounters(firestore));
   const key = randomUUID();
   const restore = refusing(4);
@@ -106,7 +106,7 @@ test('B14: persistent contention fails every waiting caller with SEQUENCE_CONTEN
   assert.equal((await next(key)).number, 1);
 });
 
-test('B14: a process that has seen no contention takes numbers in transactions', async () => {
+test('B14: the sequencer uses transactions as long as it has seen no contention', async () => {
   const { next } = sequencer(firestoreCounters(firestore));
   const key = randomUUID();
   const restore = refusing(0);
@@ -114,7 +114,7 @@ test('B14: a process that has seen no contention takes numbers in transactions',
   assert.deepEqual(restore(), { commits: 2, transactions: 2 });
 });
 
-test('B14: after an aborted transaction, numbers are taken with a conditional write instead', async () => {
+test('B14: after an aborted transaction, the sequencer switches to conditional writes', async () => {
   const { next } = sequencer(await besideOthers());
   const key = randomUUID();
   const restore = refusing(0);
@@ -135,7 +135,7 @@ test('B14: a conditional write is retried, and falls back to a transaction after
 });
 
 for (const code of [9, 10]) {
-  test(`B3: a conditional write that was applied and sent again (${code}) takes its numbers once`, async () => {
+  test(`B3: a counter advances once if its write is applied but reported as gRPC error ${code}`, async () => {
     const { next } = sequencer(await besideOthers());
     const key = randomUUID();
     await next(key);
@@ -150,7 +150,7 @@ for (const [blind, times, transactions] of [
   ['read', 1, 0],
   ['transaction', 10, 1],
 ] as const) {
-  test(`B3: an applied conditional write takes its numbers once, even if the next ${blind} is aborted`, async () => {
+  test(`B3: a counter advances once if its write seems to fail and the next ${blind} is aborted`, async () => {
     const { next } = sequencer(await besideOthers());
     const key = randomUUID();
     await next(key);

@@ -118,14 +118,14 @@ test('a page keeps its size if the query stream breaks after its last document',
   assert.deepEqual([items.map(({ id }) => id), next], [['a'], 'a']);
 });
 
-test('a completed claim makes the next delivery a duplicate', async () => {
+test('a completed dedup claim is reported as a duplicate by a Firestore client with useBigInt', async () => {
   const claims = firestoreClaims(shared.firestore);
   const { held } = await claimed(claims, request());
   assert.equal(await claims.complete(held), 'completed');
   assert.equal((await claims.claim(request({ key: held.request.key }))).kind, 'duplicate');
 });
 
-test('format 1 documents are detected and upgraded', async (t) => {
+test('upgrade converts format 1 documents even with useBigInt and interrupted query streams', async (t) => {
   const { firestore, close } = await open();
   t.after(close);
   const unmigrated = async (): Promise<boolean[]> => {

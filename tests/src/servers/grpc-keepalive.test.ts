@@ -7,7 +7,7 @@ import { GRPC_KEEPALIVE } from '#shared/google/grpc-keepalive.ts';
 import { clientOf } from './firestore-servers.ts';
 import { startSilenceableProxy } from './silenceable-proxy.ts';
 
-test('a Firestore client with the keepalive settings replaces a silent connection', async (t) => {
+test('a Firestore client with the gRPC keepalive settings replaces an unresponsive connection', async (t) => {
   const server = await startFirestore({});
   const proxy = await startSilenceableProxy(t, Number(server.address.split(':')[1]));
   const shortened = Object.fromEntries(Object.keys(GRPC_KEEPALIVE).map((name) => [name, 500]));

@@ -76,7 +76,7 @@ const findUpwardImports = (graph: Graph): readonly string[] =>
     .filter(([from, to]) => layerOf(from) < layerOf(to))
     .map((edge) => edge.join(' → '));
 
-test('cyclesOf reports each cycle once and ignores chains', () => {
+test('cyclesOf reports each cycle in a graph once and ignores acyclic paths', () => {
   const graph = { a: ['b'], b: ['c', 'd'], c: ['a'], d: ['e'], e: ['d', 'unknown'], f: ['a'], g: ['g'] };
   assert.deepEqual(cyclesOf(new Map(Object.entries(graph))), [['d', 'e'], ['a', 'b', 'c'], ['g']]);
 });

@@ -22,7 +22,7 @@ const rules = [...read('tests/RULES.md').matchAll(/^\| ([A-Z]\d\w*) \|(.*)/gm)].
 );
 const ids = rules.map(({ id }) => id);
 
-test('every rule links to a file that has a test with its ID', () => {
+test("every rule in tests/RULES.md links to a file that has a test with the rule's ID", () => {
   assert.ok(rules.length > 100, `found only ${rules.length} rules`);
   const untested = rules.filter(
     ({ id, link }) => link === undefined || !rulesTestedIn(join('tests', link)).includes(id),
@@ -30,7 +30,7 @@ test('every rule links to a file that has a test with its ID', () => {
   assert.deepEqual(untested, []);
 });
 
-test('every rule ID in a test title is described exactly once', () => {
+test('every rule ID in a test title is described exactly once in tests/RULES.md', () => {
   const files = globSync(
     ['*/src/**/*.test.ts', 'shared/src/contracts/**/*.ts', 'terraform/checks/src/**/*.test.ts'],
     { cwd: ROOT },

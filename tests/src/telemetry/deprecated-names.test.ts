@@ -14,7 +14,7 @@ const RENAMED = [
 ] as const;
 
 for (const [deprecated, current, measure, value] of RENAMED) {
-  test(`${current} is also recorded as ${deprecated}`, async (t) => {
+  test(`the metric ${current} is also recorded under its deprecated name ${deprecated}`, async (t) => {
     const sdk = registerSdk();
     t.after(() => sdk.close());
     measure();

@@ -79,7 +79,7 @@ test('job metrics count enqueues, runs and rescues, and the gauges match health(
   await running.stop();
 });
 
-test('a worker does not query the store for gauges if no SDK is registered', async () => {
+test('a worker does not query the store for gauges if no OpenTelemetry SDK is registered', async () => {
   const clock = virtualClock();
   const asked: string[] = [];
   const store = memoryJobs({

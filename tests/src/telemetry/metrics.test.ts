@@ -96,7 +96,7 @@ test('claim store calls are timed by operation and result', async (t) => {
   );
 });
 
-test('the wait for a claim in progress elsewhere is timed and labelled with its result', async (t) => {
+test("the wait for another process's dedup claim is timed and labelled with its result", async (t) => {
   const { sdk, clock, run } = setUp(t);
   const first = gate();
   const running = run(() => first.opened.then(() => ack()), 'a');
@@ -225,7 +225,7 @@ test('no metric attribute contains a key, message ID or dedupId', async (t) => {
   });
 });
 
-test('an SDK that throws on every call changes no outcome, and the handler runs once', async (t) => {
+test('an OpenTelemetry SDK that throws on every call changes no outcome, and the handler runs once', async (t) => {
   const broken: unknown = new Proxy(() => {}, {
     get: () => broken,
     apply: () => {
@@ -308,7 +308,7 @@ for (const runsWork of [true, false]) {
   });
 }
 
-test('an SDK that is registered after the first message is used from then on', async (t) => {
+test('an OpenTelemetry SDK that is registered after the first message records later messages', async (t) => {
   const clock = virtualClock();
   const handler = compose(async () => ack(), [dedup(memoryClaims({ clock }), { clock })]);
   await handler(aMessage('1'), aContext(clock));

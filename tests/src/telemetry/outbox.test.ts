@@ -11,7 +11,7 @@ import { registerSdk } from './sdk.ts';
 
 const message = { topic: 'orders', data: Buffer.alloc(20_000), attributes: {} };
 
-test('callers that share a commit each keep their own trace', async (t) => {
+test("outbox messages that are batched into one commit each keep their sender's trace", async (t) => {
   const sdk = registerSdk();
   t.after(() => sdk.close());
   const store = memoryOutbox();

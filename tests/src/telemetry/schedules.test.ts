@@ -34,7 +34,7 @@ function setUp(t: TestContext, options: PlayOptions = {}) {
   return { ...stage, program, counted };
 }
 
-test('the schedules metric counts the results of schedule messages and of their tasks', async (t) => {
+test('the schedules metric counts scheduled, replaced, stale, cancelled and delivered messages', async (t) => {
   const { clock, deliver, message, counted } = setUp(t);
   const older = message({ scheduleKey: 'k', delay: '60' });
   await clock.advance(1_000);
@@ -73,7 +73,7 @@ test('the schedules metric counts the results of put and cancel', async (t) => {
   });
 });
 
-test('a rejected task is counted once, whether in a delivery, in afterCommit or in a sweep', async (t) => {
+test('the schedules metric counts a task that the queue rejects once, wherever it was created', async (t) => {
   const { clock, deliver, memory, message, program, schedules, sweep, counted } = setUp(t, {
     wrapQueue: (tasks) => ({
       ...tasks,

@@ -108,7 +108,7 @@ for (const [capability, { asBuilt, mutants }] of Object.entries(CAPABILITIES)) {
   });
 }
 
-test('the test kit does not report two leases if a takeover coincides with the end of a stall', async () => {
+test('the test kit reports no double lease if a takeover occurs just as a stalled process resumes', async () => {
   const faults = parseCase('case', 'order/read#1=stall,card.charge#1@3=stall');
   assert.ifError((await replay(CAPABILITIES['inOrder']!.asBuilt, faults)).failure);
 });
@@ -132,7 +132,7 @@ const MISSED: Readonly<Record<string, readonly string[]>> = {
   'a queue that loses a task': ['a name without the attempt'],
 };
 
-test('every mutant is either caught or listed as missed', () => {
+test('every mutant has either a fault case that detects it or a listed reason why the test kit cannot', () => {
   const names = Object.values(CAPABILITIES).flatMap(({ mutants }) => mutants.map(({ name }) => name));
   const missed = names.filter((name) => !(name in CAUGHT));
   assert.deepEqual(missed.toSorted(), Object.values(MISSED).flat().toSorted());

@@ -19,7 +19,7 @@ function isRunning(pid: unknown): boolean {
   }
 }
 
-test('exploreOnStack injects each effect fault into a real process and leaves no process running', async () => {
+test('exploreOnStack injects crashes, stalls and lost replies into real processes, and stops them all', async () => {
   const runs: string[] = [];
   const pids: unknown[] = [];
   await exploreOnStack(stack, {

@@ -24,7 +24,7 @@ const linesOf = (text: string): readonly string[] =>
     .filter((line) => /^ *\d+\.\d{3} {2}\w/.test(line))
     .map((line) => line.trim());
 
-test('a failure has the same trace in every process, and EXPLORE replays it by name', async () => {
+test('a failing explore() prints the same trace on every run, and the EXPLORE variable replays it', async () => {
   const [first, second, again] = await Promise.all([
     run(),
     run(),
@@ -45,14 +45,14 @@ test('a failure has the same trace in every process, and EXPLORE replays it by n
   assert.deepEqual(new Set(linesOf(again.text)), lines);
 });
 
-test('a successful exploration prints one summary line', async () => {
+test('explore() prints one summary line if all invariants hold', async () => {
   const { passed, text } = await run({ MAIL: 'not looked at' });
   assert.ok(passed, text);
   const [said] = text.split('\n');
   assert.equal(said, 'explore once: 32 runs, 5 steps, all invariants hold');
 });
 
-test('under vitest, a success prints one line and a failed expect prints the trace', async () => {
+test('under vitest, explore() prints one line on success and the trace if an expect fails', async () => {
   const vitest = fileURLToPath(new URL('vitest.mjs', import.meta.resolve('vitest/package.json')));
   const root = fileURLToPath(new URL('child', import.meta.url));
   const { text } = await run({ NO_COLOR: '1' }, [vitest, 'run', '--root', root, '--reporter=default']);

@@ -91,7 +91,7 @@ test('upgraded schedules keep their message, sweep time and expiry', async (t) =
   );
 });
 
-test('a relay publishes upgraded outbox rows, even if the old scan bound had passed them', async (t) => {
+test('a relay publishes upgraded outbox rows, even if they are older than the stored scan position', async (t) => {
   const failure = { number: 1, code: 'TOPIC_NOT_FOUND', text: 'no topic' };
   const firestore = await open(t, [
     [`${P}-outbox-streams/bound`, { v: 1, at: past(60_000) }],
@@ -117,7 +117,7 @@ test('a relay publishes upgraded outbox rows, even if the old scan bound had pas
   assert.equal(publisher.published.length, 1);
 });
 
-test('an upgraded inbox group is published in order, even if it spans pages or lacks its first row', async (t) => {
+test("an inbox handler's outgoing rows are published in order after an upgrade, even across pages", async (t) => {
   const positions = Array.from({ length: 130 }, (_, index) => index + 1);
   const firestore = await open(
     t,
@@ -284,7 +284,7 @@ test('upgrade reports a missing or wrong subscription for a consumer', async (t)
   assert.deepEqual(await codes(['billing', '']), ['OTHER_SUBSCRIPTION', 'OTHER_SUBSCRIPTION']);
 });
 
-test('upgrade reports a restarted stream, and the suggested repair keeps the relevant held messages', async (t) => {
+test('upgrade reports STREAM_RESTARTED if a stream exists in both formats, and its suggested fix works', async (t) => {
   const firestore = await open(t, oldStream(P, 'a', []));
   const streams = firestoreStreams(firestore);
   const create = [2, 3].map((number) => ({
@@ -344,8 +344,8 @@ test('an upgrade that fails after any commit is completed by the next run', asyn
   const reference = await open(t, everyKind(P));
   await upgrade(reference, OPTIONS);
   const expected = await comparableDocuments(reference);
-  // The 12 commits: 4 for schedules, outbox and inbox, 2 for streams, 2 copies, 2 deletions, the flag and the
-  // consumer's document.
+  // A full upgrade makes 12 commits: 4 for schedules, outbox and inbox, 2 for streams, 2 copies, 2 deletions, 1 for the
+  // flag and 1 for the consumer's document.
   for (let nth = 1; nth <= 12; nth += 1) {
     const firestore = await open(t, everyKind(P));
     const restore = loseReply(firestore, 'commit', nth);
