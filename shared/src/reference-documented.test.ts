@@ -61,7 +61,7 @@ test('the reference does not list deprecated log events', () => {
   );
 });
 
-test('the reference lists every log event in the code, and no others', () => {
+test('docs/reference.md lists exactly the log events that the source code emits', () => {
   const events = new Set<string>();
   for (const text of sources.values()) {
     const places = [
@@ -98,7 +98,7 @@ test('the reference lists the correct TTL policy and indexed fields for each col
   assert.deepEqual(new Set(described), new Set(actual));
 });
 
-test('the reference lists every dead-letter code in the code, and no others', () => {
+test('docs/reference.md lists exactly the dead-letter reason codes that the source code uses', () => {
   const given = found(/new PermanentError\(\s*'([A-Z_]+)'/g);
   assert.ok(given.size > 25, `only ${given.size} codes are found in the sources`);
   const described = named('## Dead-letter reasons');

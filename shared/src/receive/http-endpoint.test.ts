@@ -52,7 +52,7 @@ function setUp(handler: Handler = async () => ack(), parts: Partial<HttpEndpoint
 const json = (response: HttpResponse): Record<string, string> =>
   JSON.parse(response.body) as Record<string, string>;
 
-test('httpEndpoint returns 204 for an ack or a published dead letter, and otherwise logs and returns 503', async () => {
+test('httpEndpoint returns 204 for an ack or a published dead letter, and 503 for any other outcome', async () => {
   const error = new TransientError('BUSY', 'busy');
   const answers: [ReturnType<typeof ack>, number][] = [
     [ack(), 204],

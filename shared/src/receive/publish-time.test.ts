@@ -64,7 +64,7 @@ for (const [name, request] of Object.entries(endpoints)) {
   });
 }
 
-test("a CloudEvent's time replaces a missing publish time if the event has a time", () => {
+test("readPush uses the CloudEvent's time if the message has no publish time", () => {
   const headers = { ...EVENT, 'ce-time': iso(NOW - 5_000) };
   const { publishTime, assumedPublishTime } = readPush(post(wrapped('1970-01-01T00:00:00Z'), headers), NOW);
   assert.deepEqual([publishTime.getTime(), assumedPublishTime], [NOW - 5_000, undefined]);
@@ -126,7 +126,7 @@ test('a deliverAt 80 days ahead is scheduled even if the publish time is the Uni
   assert.deepEqual([dead.published.length, tasks.created.length], [0, 1]);
 });
 
-test('an assumed publish time is not forwarded as originPublishTime, and stays marked when stored', async () => {
+test('a publish time that was replaced by the arrival time is not forwarded as originPublishTime', async () => {
   const { endpoint, target } = world();
   const attributes = { originPublishTime: '1970-01-01T00:00:00Z' };
   await endpoint(post(wrapped('', attributes)));
@@ -137,7 +137,7 @@ test('an assumed publish time is not forwarded as originPublishTime, and stays m
   assert.deepEqual(decodeMessage(encodeMessage(message)), message);
 });
 
-test('a dead letter has no originPublishTime if the publish time was assumed', async () => {
+test('a dead letter has no originPublishTime if the message arrived without a publish time', async () => {
   const { endpoint, dead } = world();
   await endpoint(post(wrapped('', { delay: 'soon' })));
   assert.equal(dead.published[0]?.attributes['originPublishTime'], undefined);

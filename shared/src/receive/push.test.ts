@@ -84,7 +84,7 @@ test('B03: readPush returns the same message for every request format', () => {
     assert.deepEqual(read(sent, headers), HELLO, name);
 });
 
-test('B03: a first-generation event yields the same message, but without a subscription', () => {
+test('B03: readPush parses a first-generation Cloud Functions event into a message with no subscription', () => {
   const { subscription, ...rest } = HELLO;
   assert.equal(subscription, SUBSCRIPTION);
   const legacy = {
@@ -212,7 +212,7 @@ test("B30: an unwrapped push's headers become attributes, except transport and p
   assert.deepEqual(received.attributes, { tenant: 'a', 'ce-type': 'mine', list: 'a, b' });
 });
 
-test('B30: toolkit attributes in headers get their camel case back', () => {
+test('B30: readPush restores the camel case of toolkit attributes, such as dedupId, sent as headers', () => {
   const { attributes } = read('hello', { ...unwrapped, dedupid: 'd', SCHEDULEKEY: 'k', deliverat: 't' });
   assert.deepEqual(attributes, { dedupId: 'd', scheduleKey: 'k', deliverAt: 't' });
 });

@@ -52,7 +52,7 @@ test('a saga runs its steps in order and passes data from replies to later steps
   assert.deepEqual([state, wakeAtMs, armedAtMs], ['completed', undefined, undefined]);
 });
 
-test('a rejected pivot undoes the completed steps in reverse order', () => {
+test('if the pivot step is rejected, the saga undoes the completed steps in reverse order', () => {
   const play = charging();
   const refused = play.reply('charge', 'refused');
   assert.deepEqual(sent(refused), ['undo credit #1 known']);
@@ -96,7 +96,7 @@ test('a saga completes immediately if all of its steps are skipped', () => {
   assert.deepEqual(play.ticks(), []);
 });
 
-test('S3: compensation also undoes a step that has not replied, without marking it as known to be done', () => {
+test('S3: a saga that is compensating also sends undo to a step that has not replied yet', () => {
   const play = driver(groups);
   play.start();
   play.reply('first', 'done');
@@ -104,7 +104,7 @@ test('S3: compensation also undoes a step that has not replied, without marking 
   assert.deepEqual(sent(play.reply('a', 'refused')), ['undo b #1 known', 'undo c #1']);
 });
 
-test('S5b: a tick that finds nothing due only schedules the next timer', () => {
+test('S5b: a saga timer that fires before any timeout is due only schedules the next timer', () => {
   const play = driver(placeOrder);
   play.start();
   assert.deepEqual(play.ticks(), [10_000]);
@@ -118,7 +118,7 @@ test('S5b: a tick that finds nothing due only schedules the next timer', () => {
   assert.equal(play.now(), 31_000);
 });
 
-test('S5b: the ticks of an instance are at least one second apart', () => {
+test('S5b: the timer messages of a saga instance are at least one second apart', () => {
   const saga = defineSaga<Order>('s', { version: 1 }).retriable('a', {
     topic: 'a',
     do: body,
@@ -131,7 +131,7 @@ test('S5b: the ticks of an instance are at least one second apart', () => {
   assert.deepEqual(play.ticks(), [5, 1_005, 2_005]);
 });
 
-test('S6: a tick is stale if it has another timer number or was already applied', () => {
+test('S6: a saga ignores a timer message that has the wrong timer number or was already applied', () => {
   const play = driver(placeOrder);
   play.start();
   play.advance(60_000);
@@ -153,7 +153,7 @@ test("S6: a step's reply timeout counts from the commit time, not from the trans
   assert.equal(play.now(), 25_000);
 });
 
-test('S8: a reply is stale unless its step is waiting for that action', () => {
+test('S8: a saga ignores a reply unless its step is waiting for a reply to that command', () => {
   const play = driver(placeOrder);
   play.start();
   play.tick();
@@ -172,7 +172,7 @@ test('S8: a reply is stale unless its step is waiting for that action', () => {
   assert.equal(play.reply('credit', 'done', 'do', '{"limit":1}').answer, 'stale', 'it is being compensated');
 });
 
-test('S9: after the deadline, an unanswered pivot gets withdraw commands until it replies', () => {
+test('S9: after the saga deadline, a pivot step that has not replied is sent withdraw until it replies', () => {
   const play = charging();
   play.advance(600_000);
   assert.deepEqual(sent(play.tick()), ['withdraw charge #1']);
@@ -181,7 +181,7 @@ test('S9: after the deadline, an unanswered pivot gets withdraw commands until i
   assert.deepEqual(sent(play.reply('charge', 'withdrawn', 'withdraw')), ['undo credit #1 known']);
 });
 
-test('S9: a pivot is withdrawn after its last attempt, and the saga continues if it replies done', () => {
+test('S9: a pivot step is withdrawn after its last attempt, but the saga continues if it replies done', () => {
   const play = charging();
   for (const attempt of [2, 3]) {
     let tick = play.tick();
@@ -193,7 +193,7 @@ test('S9: a pivot is withdrawn after its last attempt, and the saga continues if
   assert.equal(play.instance().reason, undefined);
 });
 
-test("S9: a late reply to a pivot's do command decides the saga during the withdrawal", () => {
+test('S9: a late reply to a pivot step that is being withdrawn still decides how the saga continues', () => {
   for (const [outcome, next] of [
     ['done', 'do ship #1'],
     ['refused', 'undo credit #1 known'],
@@ -225,7 +225,7 @@ test('S10: without a pivot, cancel returns tooLate once the first retriable step
   assert.equal(play.instance().state, 'running');
 });
 
-test('S11: a group is undone only after every step of the following group is undone', () => {
+test('S11: a saga undoes an earlier step only after every step of a later parallel group is undone', () => {
   const play = driver(groups);
   play.start();
   play.reply('first', 'done');
@@ -274,7 +274,7 @@ test('S13: a rejected undo or retriable step parks the saga, and its command is 
   assert.deepEqual([running.instance().state, isParked(running.instance())], ['completed', false]);
 });
 
-test('S16: cancel returns cancelling before the pivot, asked while it is pending, and tooLate after it', () => {
+test('S16: cancel returns "cancelling" before the pivot step, "asked" during it and "tooLate" after it', () => {
   const early = driver(placeOrder);
   early.start();
   const cancelled = early.on({ kind: 'cancel', id: 'c1' });
@@ -297,7 +297,7 @@ test('S16: a cancel that is repeated with the same ID is applied once and return
   assert.equal(play.on({ kind: 'cancel', id: 'd' }).answer, 'tooLate');
 });
 
-test('S17: a second start with the same ID is stale, or a conflict if its data differs', () => {
+test('S17: a second start with the same saga ID is ignored, or is a conflict if its data differs', () => {
   const play = driver(placeOrder);
   assert.equal(play.start().answer, 'started');
   assert.deepEqual([play.start().answer, play.start().instance], ['stale', undefined]);
@@ -305,7 +305,7 @@ test('S17: a second start with the same ID is stale, or a conflict if its data d
   assert.equal(play.on({ kind: 'start', ref, body: '{}' }).answer, 'conflict');
 });
 
-test('S18: a "missing" reply to an undo parks the saga, and the undo is resent', () => {
+test('S18: if a participant has no record of the step to undo, the saga is parked and the undo is resent', () => {
   const play = charging();
   play.reply('charge', 'refused');
   play.reply('credit', 'missing', 'undo');
@@ -313,7 +313,7 @@ test('S18: a "missing" reply to an undo parks the saga, and the undo is resent',
   assert.deepEqual(sent(play.tick()), ['undo credit #2 known']);
 });
 
-test('S19: a tick for an ended saga is stale and schedules no timer', () => {
+test('S19: a timer message for a saga that has ended is ignored and schedules no timer', () => {
   const play = shipping();
   const { arm } = play.instance();
   play.reply('ship', 'done');
@@ -322,7 +322,7 @@ test('S19: a tick for an ended saga is stale and schedules no timer', () => {
   assert.equal(play.on({ kind: 'sweep' }).answer, 'stale');
 });
 
-test('S20: the sweep replaces a timer that is two minutes overdue, and the old tick becomes stale', () => {
+test('S20: the sweep replaces a saga timer that is two minutes overdue, and the old timer is ignored', () => {
   const play = driver(placeOrder);
   play.start();
   play.advance(129_999);
@@ -354,7 +354,7 @@ test('a step function that throws parks the saga and is retried with backoff', (
   assert.equal(isParked(play.instance()), false);
 });
 
-test('if `replied` throws, the reply is dropped and the command is resent', () => {
+test("if a step's `replied` function throws, the saga drops the reply and resends the command", () => {
   let isBroken = true;
   const saga = defineSaga<Order>('s', { version: 1 }).compensable('a', {
     ...own('a'),
@@ -388,7 +388,7 @@ test('a reply that would make the instance too large to store parks the saga', (
   assert.match(problemsOf(play.instance()).join(), /would take \d+ bytes/);
 });
 
-test('settle accepts only a valid outcome for an open step of a parked saga', () => {
+test("an operator can set a step's outcome only if the saga is parked and the step awaits a reply", () => {
   const settle = { kind: 'settle', step: 'ship', outcome: 'done', reason: 'shipped by hand' } as const;
   const play = shipping();
   assert.equal(play.on({ ...settle, id: 'c1' }).answer, 'notParked');
@@ -400,7 +400,7 @@ test('settle accepts only a valid outcome for an open step of a parked saga', ()
   assert.equal(play.instance().history.at(-1)?.event, 'settle ship done: shipped by hand');
 });
 
-test('settling a parked undo as undone continues the compensation', () => {
+test('compensation continues after an operator marks a parked undo step as undone', () => {
   const play = charging();
   play.reply('charge', 'refused');
   play.reply('credit', 'missing', 'undo');

@@ -106,7 +106,7 @@ test('a step with options that do not match its kind does not compile, and throw
   assert.throws(() => saga().retriable('r', { topic: 't' }), ConfigError);
 });
 
-test("do, replied and undo are typed with the saga's data at their step", () => {
+test("a step's do, replied and undo functions are typed with the saga data available at that step", () => {
   const saga = () => defineSaga<Order>('s', { version: 1 });
   const undo = () => ({});
   // @ts-expect-error nothing has replied with a limit yet

@@ -42,7 +42,7 @@ function setUp() {
   return { clock, store, publisher, context, deliver, result, start, complete };
 }
 
-test('a start that reuses an old saga ID is a conflict while step records exist, even with the same data', async () => {
+test('starting a saga with the ID of a saga that ended over 32 days ago fails with SAGA_ID_CONFLICT', async () => {
   const { clock, start, complete } = setUp();
   await start(1);
   await complete();
@@ -63,7 +63,7 @@ test('a start message with oversized data is dead-lettered and stores no instanc
   assert.deepEqual(store.instances(), []);
 });
 
-test("if an instance's version is no longer deployed, the sweep parks it and backs off its ticks", async () => {
+test('the sweep parks a saga whose definition version is no longer deployed, and retries it with backoff', async () => {
   const { clock, store, context, result, start, complete } = setUp();
   await start(1);
   const ticks = memoryPublisher();
@@ -86,7 +86,7 @@ test("if an instance's version is no longer deployed, the sweep parks it and bac
   assert.equal(store.instances()[0]?.state, 'completed');
 });
 
-test('a tick for an unknown version is retried with backoff, and is stale once the saga has ended', async () => {
+test('a timer message for an undeployed saga version is retried with backoff until the saga has ended', async () => {
   const { clock, publisher, deliver, result, start, complete } = setUp();
   await start(1);
   const { attributes, ...timer } = publisher.published[1]!;
@@ -105,7 +105,7 @@ test('a tick for an unknown version is retried with backoff, and is stale once t
   assert.equal(await result(tick, 1), 'ack stale');
 });
 
-test('a sweep tick for an unreadable instance is not retried', async () => {
+test("the sweep's timer message for an unreadable saga instance is acknowledged instead of retried", async () => {
   const { store, result } = setUp();
   const unreadable = {
     ...store,

@@ -73,7 +73,7 @@ test("a participant's reply carries the step's result and the command's saga att
   assert.equal(Buffer.from(reply?.data ?? '').toString(), '{"limit":9}');
 });
 
-test("a rejection discards the step's writes, and a resent command gets the same rejection", async () => {
+test('if a step rejects its command, its writes are discarded and a resent command is rejected again', async () => {
   let runs = 0;
   const { ground, ask } = serving({
     async do(_body, { transaction, afterCommit }) {
@@ -107,7 +107,7 @@ test('the rejection of a retriable step is not recorded, so a resent command run
   assert.deepEqual(await ask(command({ kind: 'retriable', attempt: 2 })), { outcome: 'done' });
 });
 
-test('a step done by the starting transaction is undone exactly once, although it has no record', async () => {
+test("a participant undoes a step of the saga's starting transaction exactly once, without a step record", async () => {
   let runs = 0;
   const { ask } = serving({
     async undo() {
@@ -194,7 +194,7 @@ function outside(step: OutsideStep) {
   return { records, ask };
 }
 
-test('S14: a withdrawal repeats an interrupted service call with the same idempotency key', async () => {
+test('S14: on a withdraw command, an interrupted service call is repeated with the same idempotency key', async () => {
   const keys: string[] = [];
   let dies = true;
   const { ask } = outside({
@@ -264,7 +264,7 @@ test('S14: the service is never called if the withdrawal arrives before the do c
   assert.equal(calls, 0);
 });
 
-test('S14: withdrawing a call that the service rejected or voided replies "withdrawn"', async () => {
+test('S14: outsideParticipant replies "withdrawn" to a withdraw if the service rejected the call', async () => {
   for (const [said, first, then] of [
     [refused('DECLINED'), 'refused', 'withdrawn'],
     [voided(), 'cancelled', 'withdrawn'],
@@ -287,7 +287,7 @@ test('S14: two concurrent deliveries of a command both reply "done"', async () =
   assert.deepEqual(await Promise.all(asked), ['done', 'done']);
 });
 
-test('S18: an undo without a step record replies "missing" if the step is known to be done', async () => {
+test('S18: an undo replies "missing" if the orchestrator saw the step succeed but no step record exists', async () => {
   const { ask } = outside({ call: async () => done(), refund: async () => undone() });
   const undo = { ...UNDO, kind: 'compensable' } as const;
   assert.equal(await ask({ ...undo, isKnown: true }), 'missing');
