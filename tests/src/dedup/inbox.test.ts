@@ -180,7 +180,7 @@ describe('the inbox', () => {
     }
   });
 
-  test('fails before the commit if an outgoing message has no publisher or is too large', async () => {
+  test('the inbox commits nothing if an outgoing message has no publisher or is too large', async () => {
     const { clock, store, start } = world();
     const sends =
       (letter: OutgoingMessage): InboxHandler<MemoryTransaction> =>
@@ -198,7 +198,7 @@ describe('the inbox', () => {
     );
   });
 
-  test('rejects a handler result that is not an outcome, and options that allow a second effect', async () => {
+  test("the inbox rejects a handler result that is not an outcome, and the option value 'process'", async () => {
     const { clock, store, start } = world();
     const nothing = start((async () => undefined) as unknown as InboxHandler<MemoryTransaction>);
     assert.equal(said(await clock.until(nothing.deliver())), 'NO_OUTCOME');
@@ -230,7 +230,7 @@ describe('a relay sweep of rows that crashed deliveries left unpublished', () =>
     return { clock, store, log, relayed };
   };
 
-  test('skips leased rows, and publishes and deletes them in order after the lease expires', async () => {
+  test("the relay publishes a crashed delivery's rows in order, but only after their lease expires", async () => {
     const letters = Object.fromEntries(
       Array.from({ length: 7 }, (_, n) => [`m${n}`, [aLetter(`${n}a`), aLetter(`${n}b`), aLetter(`${n}c`)]]),
     );
@@ -287,7 +287,7 @@ describe('a relay sweep of rows that crashed deliveries left unpublished', () =>
     });
   }
 
-  test('logs a transient publish failure as a warning, without the outbox_failed event', async () => {
+  test('the relay logs a transient publish failure as a warning, without the outbox_failed event', async () => {
     const { clock, log, relayed } = await leftBehind({ x: [aLetter('x')] });
     await clock.advance(LEASE_MS);
     const publish = (): Promise<string> => Promise.reject(new TransientError('PUBLISH_FAILED', 'down'));
@@ -300,7 +300,7 @@ describe('a relay sweep of rows that crashed deliveries left unpublished', () =>
     assert.deepEqual(log.events(), [undefined]);
   });
 
-  test('stops at its deadline, and the next sweep continues with the rows not yet tried', async () => {
+  test('a relay sweep stops at its deadline, and the next sweep continues with the untried rows', async () => {
     const letters = Object.fromEntries(Array.from({ length: 24 }, (_, n) => [`m${n}`, [aLetter(`${n}`)]]));
     const { clock, relayed } = await leftBehind(letters);
     await clock.advance(LEASE_MS);
@@ -319,7 +319,7 @@ describe('a relay sweep of rows that crashed deliveries left unpublished', () =>
   });
 });
 
-test('a duplicate that waits for ten large messages polls a few times without reading their data', async () => {
+test("a duplicate polls for another delivery's unpublished messages without reading their large data", async () => {
   const { clock, store, start } = world();
   const large = Array.from({ length: 10 }, (_, n) => ({
     ...aLetter(`${n}`),

@@ -40,7 +40,7 @@ async function lease(renewal?: (inner: ClaimStore) => ClaimStore['renew'], deliv
 }
 
 describe('the heartbeat', () => {
-  test('renews every third of the lease, until it is stopped', async () => {
+  test('the heartbeat renews a lease at every third of its duration, until it is stopped', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease();
     await clock.advance(95_000);
     assert.deepEqual(sentAt, [10_000, 20_000, 30_000, 40_000, 50_000, 60_000, 70_000, 80_000, 90_000]);
@@ -49,7 +49,7 @@ describe('the heartbeat', () => {
     assert.equal(clock.pending(), 0);
   });
 
-  test('stops renewing at the delivery deadline, and aborts with DELIVERY_TIMED_OUT', async () => {
+  test('the heartbeat stops at the delivery deadline, and aborts the signal with DELIVERY_TIMED_OUT', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease(undefined, 25_000);
     await clock.advance(60_000);
     assert.deepEqual(sentAt, [10_000, 20_000]);
@@ -70,7 +70,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('after a suspension, abort listeners are called at the next heartbeat', async () => {
+  test('if a lease expires while the machine is suspended, abort listeners run at the next heartbeat', async () => {
     const { clock, signal, stop } = await lease();
     let toldAt: number | undefined;
     signal.addEventListener('abort', () => (toldAt = clock.monotonic()));
@@ -81,7 +81,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('keeps the lease if the wall clock jumps back, or forward by less than the lease', async () => {
+  test('a lease is kept if the wall clock jumps back, or forward by less than the lease duration', async () => {
     const { clock, sentAt, signal, isLost, stop } = await lease();
     for (const jumpMs of [-3_600_000, LEASE_MS - 10_001, -1]) {
       clock.suspend(jumpMs);
@@ -92,7 +92,7 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('sends one renewal at a time, and stop() waits for a renewal in flight', async () => {
+  test('the heartbeat sends one renewal at a time, and stop() waits for a renewal in flight', async () => {
     let inFlight = 0;
     let most = 0;
     const { clock, stop } = await lease((inner) => async (held, nonce) => {
@@ -126,7 +126,7 @@ describe('the heartbeat', () => {
     assert.deepEqual([signal.aborted, isLost(), codeOf(signal.reason)], [true, true, 'LEASE_LOST']);
   });
 
-  test('retries a renewal with an unknown outcome after one second', async () => {
+  test('the heartbeat retries a renewal with an unknown outcome after one second', async () => {
     let renewals = 0;
     const { clock, sentAt, signal, stop } = await lease((inner) => (held, nonce) => {
       renewals += 1;
@@ -138,14 +138,14 @@ describe('the heartbeat', () => {
     await stop();
   });
 
-  test('loses the lease as soon as a renewal finds that another delivery took the claim', async () => {
+  test('a lease is lost as soon as a renewal finds that another delivery took the claim', async () => {
     const { clock, signal, isLost } = await lease(() => async () => ({ kind: 'lost' }));
     await clock.advance(10_000);
     assert.deepEqual([signal.aborted, isLost()], [true, true]);
     assert.equal(clock.pending(), 0);
   });
 
-  test("stops when the delivery's signal aborts, and passes on its reason", async () => {
+  test("the heartbeat stops when the delivery's signal aborts, and passes on the abort reason", async () => {
     const { clock, sentAt, parent, signal, isLost } = await lease();
     parent.abort(new Error('closing'));
     assert.deepEqual([signal.aborted, signal.reason.message, isLost()], [true, 'closing', false]);
@@ -153,7 +153,7 @@ describe('the heartbeat', () => {
     assert.deepEqual(sentAt, []);
   });
 
-  test("an adopted claim's lease starts at the delivery's first attempt, not at the poll that found it", async () => {
+  test('if a delivery finds its own late claim while polling, the lease counts from its first attempt', async () => {
     const clock = virtualClock();
     const documents = memoryDocuments({ clock });
     const other = documentClaims(documents, clock, 5_000);
@@ -191,7 +191,7 @@ describe('deadlineSignal', () => {
     return { clock, ...deadlineSignal(clock, parent.signal, deadline, () => new Error('late')) };
   };
 
-  test('calls abort listeners at the deadline that moveTo last set', async () => {
+  test('deadlineSignal calls abort listeners at the deadline that moveTo last set', async () => {
     const { clock, signal, moveTo } = start(1_000);
     let toldAt = 0;
     signal.addEventListener('abort', () => (toldAt = clock.monotonic()));
@@ -200,14 +200,14 @@ describe('deadlineSignal', () => {
     assert.equal(toldAt, 3_000);
   });
 
-  test('stays aborted when its deadline is moved afterwards', async () => {
+  test('deadlineSignal stays aborted if its deadline is moved after it has passed', async () => {
     const { clock, signal, moveTo } = start(1_000);
     await clock.advance(1_000);
     moveTo(9_000);
     assert.equal(signal.aborted, true);
   });
 
-  test('creates its signal and timer lazily, with the correct state and reason', async () => {
+  test('deadlineSignal creates its AbortSignal and timer only on first use', async () => {
     const clock = virtualClock();
     const parent = new AbortController();
     const make = (deadline: number) =>
@@ -226,7 +226,7 @@ describe('deadlineSignal', () => {
     assert.equal(after.signal.reason.message, 'closing');
   });
 
-  test('is a real AbortSignal, and still checks the deadline after close()', async () => {
+  test('deadlineSignal returns a real AbortSignal that still aborts at the deadline after close()', async () => {
     const { clock, signal, close } = start(1_000);
     assert.ok(signal instanceof AbortSignal);
     assert.equal(signal.reason, undefined);

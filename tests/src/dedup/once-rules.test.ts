@@ -46,7 +46,7 @@ const codeIn = (outcome: Outcome): string =>
   outcome.kind === 'ack' ? outcome.reason : codeOf(outcome.error);
 
 describe('the dedup rules', () => {
-  test('O1: a late claim with different data does not make another delivery a conflict', async () => {
+  test('O1: a delayed claim request with different data does not cause a conflict for the original message', async () => {
     const { clock, start } = world();
     const first = start(async () => {
       await sleep(clock, 10_000);
@@ -66,7 +66,7 @@ describe('the dedup rules', () => {
     assert.equal(again.runs(), 1);
   });
 
-  test('O2: an adopted renewal extends the lease from when it was sent, not from when it was found', async () => {
+  test('O2: a renewal whose reply was lost extends the lease from when it was sent, not when it was found', async () => {
     const { clock, start } = world();
     let abortedAt = 0;
     let renewals = 0;
@@ -142,7 +142,7 @@ describe('the dedup rules', () => {
     }
   });
 
-  test("O4: a completion whose reply was lost is recognised as the delivery's own", async () => {
+  test('O4: a delivery acks normally if its completion is applied twice after a lost reply', async () => {
     const { clock, start } = world();
     const log = memoryLog();
     const { deliver, runs } = start(done, {
@@ -154,7 +154,7 @@ describe('the dedup rules', () => {
     assert.equal(runs(), 1);
   });
 
-  test('O6: a completion with an unknown outcome is not released, so the message does not run again', async () => {
+  test("O6: dedup keeps the claim if the completion's reply is lost, so the handler does not run again", async () => {
     const { clock, start } = world();
     let isDown = false;
     const { deliver, runs, calls } = start(done, {
@@ -199,7 +199,7 @@ describe('the dedup rules', () => {
     assert.equal((await clock.until(second)).kind, 'retry');
   });
 
-  test('the completion waits for a renewal that is in flight', async () => {
+  test('dedup waits for a lease renewal in flight before it marks the message as done', async () => {
     const { clock, start } = world();
     const slow: NetworkFault = { kind: 'none', beforeMs: 4_000 };
     const { deliver, calls } = start(
@@ -357,7 +357,7 @@ describe('reported production failures', () => {
     assert.equal(runs(), 6);
   });
 
-  test("B12: a claim whose reply was lost is recognised as the delivery's own", async () => {
+  test('B12: a delivery runs the handler once if its claim request is applied twice after a lost reply', async () => {
     const { clock, start } = world();
     const { deliver, runs } = start(done, {
       plan: ({ number }) => (number === 1 ? { kind: 'repeated' } : undefined),

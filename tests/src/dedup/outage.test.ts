@@ -97,7 +97,7 @@ function check(policy: Policy, result: LoadResult, keepsRecords: boolean): void 
 // The tests run concurrently, because they mostly wait for servers and leases.
 describe('a store that goes down and comes back under load', { concurrency: true }, () => {
   for (const policy of ['retry', 'process'] as const) {
-    test(`a Firestore outage loses no message with the policy ${policy}`, (t) =>
+    test(`a Firestore outage loses no message with onStoreUnavailable set to ${policy}`, (t) =>
       withFirestore(async (outage) => {
         const result = await loadThroughOutage(outage, policy);
         t.diagnostic(JSON.stringify({ ...result, again: undefined, andAgain: undefined }));

@@ -81,7 +81,9 @@ test('a commit whose reply is lost is detected, so its effect and publish happen
   assert.deepEqual([await read(), runs(), publisher.published.length], [10, 1, 1]);
 });
 
-test('a lost commit reruns the handler, and the effect happens once', { skip }, async () => {
+test('the handler reruns if its commit never reaches Postgres, and its effect happens once', {
+  skip,
+}, async () => {
   const { deliver, read, runs } = bank({ faults: { commit: ['lost'] } });
   assert.equal(said(await deliver()), 'handled');
   assert.deepEqual([await read(), runs()], [10, 2]);
@@ -98,7 +100,7 @@ test('if every commit is lost, nothing is written and the next delivery can clai
   assert.equal(await read(), 10);
 });
 
-test("withdraw waits for a commit in flight and then returns 'completed'", {
+test("withdrawing a claim waits for a commit in flight and then returns 'completed'", {
   skip,
 }, async () => {
   const gate = Promise.withResolvers<void>();
@@ -326,7 +328,9 @@ test('deleteExpired deletes only records whose retention or lease has ended', { 
   assert.deepEqual(new Set(rows.map(({ key }) => key)), new Set([keys[1], keys[3]]));
 });
 
-test('tidy does not delete a record of a later version, even if it has expired', { skip }, async () => {
+test('inbox cleanup does not delete an expired record that has a newer format version', {
+  skip,
+}, async () => {
   const { store } = bank();
   const { held } = await claimed(store, request());
   const { key } = held.request;

@@ -27,7 +27,7 @@ async function ofModel(without?: Rule): Promise<readonly string[][]> {
 }
 
 for (const binaries of postgresBinaries()) {
-  test(`${LISTS.length} random statement lists give the same results in Postgres ${binaries.name} and in the model`, async (t) => {
+  test(`${LISTS.length} random sequences of claim statements give the same results in Postgres ${binaries.name} and in memory`, async (t) => {
     const server = await startPostgres(binaries);
     const { pool, pass, close } = await claimsDatabase(server.config, () => server.close());
     t.after(close);

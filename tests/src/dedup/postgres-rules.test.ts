@@ -103,7 +103,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('renewals, completions and releases are HOT updates that change no index', async () => {
+    test('renewals, completions and releases are heap-only tuple (HOT) updates that change no index', async () => {
       await during(async (query) => {
         const rows = postgresRows('claims', (_what, text, values = []) => query(text, [...values]));
         const updates = async (): Promise<readonly number[]> => {
@@ -126,7 +126,7 @@ if (binaries === undefined) {
       });
     });
 
-    test('tidy uses an index to delete rows one day after they expire', async () => {
+    test("the claim store's cleanup uses an index and deletes rows one day after they expire", async () => {
       const store = open();
       const asked = request({ leaseMs: 1_000, retentionMs: DAY_MS });
       await store.complete((await claimed(store, asked)).held);
@@ -225,7 +225,7 @@ if (binaries === undefined) {
       }
     });
 
-    test('a claim without a response times out, and its owner adopts it on another connection', async () => {
+    test('after a claim request times out, its owner can recover the claim on another connection', async () => {
       const proxy = await startHangingProxy(server.config.port);
       const pool = new Pool({ ...server.config, port: proxy.port, max: 1 });
       pool.on('error', () => {});

@@ -34,7 +34,7 @@ async function canClaim(store: ClaimStore): Promise<boolean> {
 }
 
 suite('an unresponsive Redis connection', { skip }, () => {
-  test('is replaced, even if the next connection hangs during its handshake', async (t) => {
+  test('an unresponsive Redis connection is replaced, even if the next connection hangs in its handshake', async (t) => {
     const server = await startRedis();
     t.after(server.close);
     const proxy = await startSilenceableProxy(t, server.port);
@@ -48,7 +48,7 @@ suite('an unresponsive Redis connection', { skip }, () => {
     await until(() => canClaim(store), 'claims succeed again');
   });
 
-  test('fails with an error that recommends socketTimeout if the caller supplied the client', async (t) => {
+  test("a claim on the caller's unresponsive Redis client fails with an error that recommends socketTimeout", async (t) => {
     const server = await startRedis();
     t.after(server.close);
     const proxy = await startSilenceableProxy(t, server.port);
@@ -76,7 +76,7 @@ suite('a URL that names one node of a three-node cluster', { skip }, () => {
     await cluster.close();
   });
 
-  test('the dedup function forwards 1,000 messages once although each is sent twice', async (t) => {
+  test('the dedup function on a Redis cluster forwards 1,000 messages once although each is sent twice', async (t) => {
     const stack = await startToolkit({ store: 'redis', redisUrl: url() });
     t.after(() => stack.close());
     const { post, pulled } = laterFixture(() => stack);
@@ -112,7 +112,7 @@ suite('a URL that names one node of a three-node cluster', { skip }, () => {
     assert.match((await evictionWarning(client)) ?? '', /volatile-lru/);
   });
 
-  test('a silent connection to one node is replaced', async (t) => {
+  test('an unresponsive connection to one node of a Redis cluster is replaced', async (t) => {
     const [seedPort = 0, , port = 0] = cluster.ports;
     const proxy = await startSilenceableProxy(t, port);
     await nodes[2]?.config('SET', 'cluster-announce-port', String(proxy.port));

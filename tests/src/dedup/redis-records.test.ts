@@ -100,7 +100,7 @@ if (!hasRedisServer()) {
         }));
     }
 
-    test('a repeated complete succeeds only for the claim that completed the key', () =>
+    test("completing a key twice succeeds for the same claim, but returns 'stolen' for an older claim", () =>
       withStore(async (redis, store) => {
         const asked = hashed({ messageId: randomUUID() });
         const first = await claimed(store, asked);
@@ -111,7 +111,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(first.held), 'stolen');
       }));
 
-    test('a completed record is a duplicate with either the 1d or the 2d prefix', () =>
+    test('a completed record in text format 1 or 2 identifies a duplicate', () =>
       withStore(async (redis, store) => {
         for (const prefix of ['1d', '2d']) {
           const asked = request({ fingerprint: 'A' });
@@ -134,7 +134,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('text that only looks like a packed record is unrecognised', () =>
+    test('a value that only resembles a binary claim record is reported as unrecognised', () =>
       withStore(async (redis, store) => {
         for (const value of [
           '\u0001short',
@@ -172,7 +172,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('stops batching calls after a CROSSSLOT error', () =>
+    test('the Redis store stops batching calls after a CROSSSLOT error', () =>
       withStore(async (redis, store) => {
         await store.claim(hashed());
         let refused = 0;

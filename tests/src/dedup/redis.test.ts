@@ -77,7 +77,7 @@ if (!hasRedisServer()) {
   });
 
   describe('claims in Redis', () => {
-    test('O8: a claim that the client sends twice is adopted and keeps its expiry', () =>
+    test('O8: a claim request that the client sends twice succeeds and keeps its original expiry', () =>
       withRedis(async ({ redis, store }) => {
         const asked = request({ leaseMs: 60_000 });
         await claimed(store, asked);
@@ -135,7 +135,7 @@ if (!hasRedisServer()) {
         assert.deepEqual(answer, { kind: 'duplicate', fingerprint: 'A', messageId });
       }));
 
-    test('sends one EVALSHA per call, and reloads the scripts after SCRIPT FLUSH', () =>
+    test('the Redis store sends one EVALSHA per call, and reloads its scripts after SCRIPT FLUSH', () =>
       withRedis(async ({ redis, store }) => {
         const cycle = async (): Promise<void> => {
           await store.complete((await claimed(store, request())).held);
@@ -192,7 +192,7 @@ if (!hasRedisServer()) {
       }
     });
 
-    test('connects a lazyConnect client on first use, and never sends a timed-out claim later', () =>
+    test('the Redis store connects a lazyConnect client on first use, and never sends a timed-out claim later', () =>
       withRedis(async ({ server, redis: other }) => {
         let isUp = false;
         const proxy = createServer((socket) => {
@@ -221,7 +221,7 @@ if (!hasRedisServer()) {
         }
       }));
 
-    test('B36: the owner of a claim whose reply timed out can adopt the claim', () =>
+    test('B36: after a claim request times out, its owner can retry and recover the claim', () =>
       withRedis(async ({ server, redis, store, hasty }) => {
         const asked = request();
         // Connects first, because a claim is not sent at all without a connection.
@@ -260,7 +260,7 @@ if (!hasRedisServer()) {
         assert.equal(await store.complete(held), 'completed');
       }));
 
-    test('B44: key eviction causes only a rerun and a warning about the policy', () =>
+    test('B44: an evicted key can be claimed again, and evictionWarning reports an evicting policy', () =>
       withRedis(async ({ redis, store }) => {
         const { held } = await claimed(store, request());
         await store.complete(held);
@@ -271,7 +271,7 @@ if (!hasRedisServer()) {
         assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
       }));
 
-    test('B44: reports the eviction policy although CONFIG is blocked, as on Memorystore', () =>
+    test('B44: evictionWarning reports the eviction policy although CONFIG is blocked, as on Memorystore', () =>
       withRedis(
         async ({ redis, store }) => {
           assert.match((await evictionWarning(redis)) ?? '', /volatile-lru/);
@@ -280,7 +280,7 @@ if (!hasRedisServer()) {
         ['--rename-command', 'CONFIG', '', '--maxmemory-policy', 'volatile-lru'],
       ));
 
-    test('works with a client that has stringNumbers and a keyPrefix', () =>
+    test('the Redis store works with a client that has the stringNumbers and keyPrefix options', () =>
       withRedis(async ({ server, redis }) => {
         const own = new Redis(server.port, '127.0.0.1', { stringNumbers: true, keyPrefix: 'app:' });
         try {

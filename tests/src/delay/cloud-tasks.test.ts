@@ -36,7 +36,7 @@ function fakeClient(answer: () => Promise<unknown> = async () => [{}]) {
 const failing = (code: number): CloudTasksClient =>
   fakeClient(() => Promise.reject(Object.assign(new Error('said so'), { code }))).client;
 
-test('creates an App Engine task with its service routing and a binary body', async () => {
+test('cloudTasksQueue creates an App Engine task with its service routing and a binary body', async () => {
   const { client, calls } = fakeClient();
   const queue = cloudTasksQueue(client, { queue: QUEUE, target: { appEngine: { service: 'later' } } });
   assert.equal(await queue.create(task({ scheduleTimeMs: 1_900_000_000_123 })), 'created');
@@ -59,7 +59,7 @@ test('creates an App Engine task with its service routing and a binary body', as
   });
 });
 
-test('creates an HTTP task with an OIDC token for the service account and audience', async () => {
+test('cloudTasksQueue creates an HTTP task with an OIDC token for the service account and audience', async () => {
   for (const [target, url, audience] of [
     [HTTP, 'https://r.example/republish', 'https://r.example'],
     [{ ...HTTP, audience: 'later' }, 'https://r.example/republish', 'later'],
@@ -93,7 +93,7 @@ test("B20: create returns 'exists' for ALREADY_EXISTS", async () => {
 
 const WITHOUT_RETRIES = { queue: QUEUE, target: { appEngine: {} }, retryTimeout: '0s' } as const;
 
-test('only INVALID_ARGUMENT and OUT_OF_RANGE are permanent errors', async () => {
+test('queue.create treats only INVALID_ARGUMENT and OUT_OF_RANGE as permanent errors', async () => {
   for (let code = 0; code <= 17; code += 1) {
     if (code === 6) continue;
     const queue = cloudTasksQueue(failing(code), WITHOUT_RETRIES);

@@ -115,7 +115,7 @@ const small = (publishTime: Date, change: Record<string, string> = {}): Message 
 });
 
 for (const kind of ['memory', 'Firestore'] as const) {
-  test(`B24, B25: a message at every limit arrives byte for byte through ${kind}`, async () => {
+  test(`B24, B25: a delayed message of Pub/Sub's maximum size arrives unchanged via the ${kind} payload store`, async () => {
     const server = kind === 'Firestore' ? await opened() : undefined;
     try {
       const { clock, deliver, dispatch, queue, target, run, memory } = world({
@@ -242,7 +242,7 @@ test('a redelivered source message never creates a task without its payload', as
   assert.equal(dead.published.length, 0);
 });
 
-test('a ten-year delay does not read the payload on any hop, and delivers it intact at the end', async () => {
+test('a ten-year delay reads the payload only in its last task, and delivers it intact', async () => {
   const { clock, deliver, dispatch, queue, target, memory } = world();
   const message = small(new Date(clock.now()), { delay: '315360000' });
   await deliver(message);
@@ -303,7 +303,7 @@ test('an unpublishable message is dead-lettered with its data before its payload
   assert.equal(memory.stored(), 0);
 });
 
-test('if the store and queue are down on the last attempts, the task is dead-lettered and the payload kept', async () => {
+test('a task is dead-lettered and its payload kept if the store and queue are down on its last attempts', async () => {
   const { clock, deliver, run, dead, memory, queue } = world({ maxAttempts: 3 });
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);
@@ -317,7 +317,7 @@ test('if the store and queue are down on the last attempts, the task is dead-let
   assert.equal(memory.stored(), 1);
 });
 
-test('if only the store is down on the last attempts, a new task replaces the failing task', async () => {
+test('a new task replaces a task that reaches its last attempts while the payload store is down', async () => {
   const { clock, deliver, run, dead, memory, queue, target } = world({ maxAttempts: 3 });
   await deliver(small(new Date(clock.now())));
   await clock.advance(MINUTE_MS);

@@ -184,7 +184,7 @@ test(`in MongoDB, ${OF_JOBS}`, { skip: !hasMongod() && NO_MONGOD }, async (t) =>
   }
 });
 
-test('parked sagas in Postgres are listed, settled and retried', { skip }, async (t) => {
+test('Desk lists, settles and retries parked sagas in Postgres', { skip }, async (t) => {
   const trip = defineSaga('trip', { version: 1 })
     .pivot('flight', { topic: 'flight', do: () => ({}) })
     .retriable('ticket', { topic: 'ticket', do: () => ({}) });

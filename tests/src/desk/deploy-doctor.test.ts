@@ -43,11 +43,11 @@ async function run(minutes: number, ...problems: readonly Change[]) {
   return { code, minutes: clock.monotonic() / 60_000, progress, report: reports.join() };
 }
 
-test('does not wait for a healthy deployment', async () => {
+test('the post-deploy doctor passes a healthy deployment without waiting', async () => {
   assert.partialDeepStrictEqual(await run(0), { code: 0, minutes: 0 });
 });
 
-test('waits for indexes, TTL policies and sweeps, and prints the reason once', async () => {
+test('the post-deploy doctor waits for indexes, TTL policies and sweeps, and prints the reason once', async () => {
   for (const [awaited, ...problems] of [
     ['indexes to build', indexesIn('CREATING'), queryRejected],
     ['TTL policies to build', ttlBuilding],
@@ -61,14 +61,14 @@ test('waits for indexes, TTL policies and sweeps, and prints the reason once', a
   }
 });
 
-test('fails immediately on a real fault, even if something else is not ready yet', async () => {
+test('the post-deploy doctor fails at once on a real fault, even if other resources are not ready yet', async () => {
   for (const fault of [queuePaused, indexesIn('NEEDS_REPAIR')]) {
     const { code, minutes, progress } = await run(1, ttlBuilding, queryRejected, fault);
     assert.deepEqual([code, minutes, progress], [1, 0, []]);
   }
 });
 
-test('passes if a call fails only once', async () => {
+test('the post-deploy doctor passes if a store call fails only once', async () => {
   const errors = [new Error('timeout')];
   const failsOnce: Change = (w) =>
     (w.claim = async () => (errors.length > 0 ? Promise.reject(errors.pop()) : undefined));
@@ -76,7 +76,7 @@ test('passes if a call fails only once', async () => {
   assert.deepEqual(errors, []);
 });
 
-test('stops waiting after ten minutes and returns the exit code of desk doctor', async () => {
+test('the post-deploy doctor stops waiting after ten minutes and returns the exit code of desk doctor', async () => {
   for (const [problem, expected] of [
     [ttlBuilding, 0],
     [sweepFailed, 1],
@@ -87,7 +87,7 @@ test('stops waiting after ten minutes and returns the exit code of desk doctor',
   }
 });
 
-test('desk doctor reports a building index as a plain failure', async () => {
+test('desk doctor reports an index that is still building as a failure, without marking it as awaited', async () => {
   const [finding] = (await diagnose(deploymentAfter(indexesIn('CREATING')))).findings;
   assert.equal(finding?.status, 'fail');
   assert.equal(Object.hasOwn(finding, 'awaits'), false);

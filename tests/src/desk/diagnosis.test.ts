@@ -143,7 +143,7 @@ test('a healthy deployment passes every check without repeating a Google API req
   t.diagnostic(`${deployment.calls.length} calls for one function`);
 });
 
-test('each check detects its fault and suggests a remedy', async (t) => {
+test('each doctor check detects its fault and suggests a remedy', async (t) => {
   assert.deepEqual(new Set(BREAKS.map(([check]) => check)), new Set(Object.keys(CHECKS)));
   for (const [id, says, change] of BREAKS) {
     const worst = (await diagnose(deploymentAfter(change))).findings.find(({ check }) => check === id);
@@ -208,7 +208,7 @@ test('a missing permission for one API skips only the checks that need it', asyn
   }
 });
 
-test('the doctor skips checks that it cannot verify, and does not pass without any permission', async () => {
+test('the doctor skips checks that it cannot verify, and fails if it has no permissions at all', async () => {
   const conditional = deploymentAfter((w) => {
     w.grants.project.condition.expression += ' && request.time.getHours() < 8';
     w.grants.target.role += '_withcond_2b17cc25';
@@ -224,7 +224,7 @@ test('the doctor skips checks that it cannot verify, and does not pass without a
 const statusOf = async (id: string, deployment: Deployment) =>
   (await diagnose(deployment)).findings.find(({ check }) => check === id)?.status;
 
-test("if Desk stores dead letters, dead-letters.taken checks only the backlog of Desk's subscription", async () => {
+test("if Desk stores dead letters, the doctor checks only the backlog of Desk's dead-letter subscription", async () => {
   const stored = deploymentAfter((w) => w.deadLetterReaders.push('projects/shop/subscriptions/dead-store'));
   const waitingIn = (id: string): Deployment => ({
     ...stored,
@@ -234,7 +234,7 @@ test("if Desk stores dead letters, dead-letters.taken checks only the backlog of
   assert.equal(await statusOf('dead-letters.taken', waitingIn('dead-store')), 'warn');
 });
 
-test('streams.counters fails if a counter is behind a held number, unless a second read has caught up', async () => {
+test('the doctor fails a sequence counter that is still behind a held message on a second read', async () => {
   const holdingNine = (...reads: number[]): Deployment => {
     const healthy = deploymentAfter((w) => w.held.push(9));
     const counters = { read: async () => ({ epoch: 'e', next: reads.shift()! }) };
@@ -245,7 +245,7 @@ test('streams.counters fails if a counter is behind a held number, unless a seco
   assert.equal(await statusOf('streams.counters', holdingNine(10)), 'ok');
 });
 
-test('an epoch without a counter fails with ORDER_START=counter, and only warns otherwise', async () => {
+test('a stream whose counter is missing fails the doctor with ORDER_START=counter, and otherwise warns', async () => {
   for (const [start, status] of [
     ['counter', 'fail'],
     ['1', 'warn'],
@@ -264,7 +264,7 @@ const statusWithVariable = (name: string) =>
     deploymentAfter((w) => w.service.template.containers[0]!.env.push({ name, value: 'other' })),
   );
 
-test('function.variables fails if a store or task variable was added', async () => {
+test('the check function.variables fails if a deployed function has an extra store or task variable', async () => {
   for (const name of [
     'REDIS_PREFIX',
     'POSTGRES_SCHEMA',
@@ -276,7 +276,7 @@ test('function.variables fails if a store or task variable was added', async () 
     assert.equal(await statusWithVariable(name), 'fail', name);
 });
 
-test('function.variables passes if POSTGRES_URL was added', async () => {
+test('the check function.variables passes if a deployed function has an extra POSTGRES_URL', async () => {
   assert.equal(await statusWithVariable('POSTGRES_URL'), 'ok');
 });
 
@@ -307,7 +307,7 @@ test('the doctor ignores a deleted account that is still listed in an IAM policy
   );
 });
 
-test('topic.return fails if the return subscription has no OIDC token', async () => {
+test('the check topic.return fails if the return subscription has no OIDC token', async () => {
   const bare = deploymentAfter((w) => Object.assign(w.returnPush, { oidcToken: undefined }));
   assert.equal(await statusOf('topic.return', bare), 'fail');
 });
@@ -317,7 +317,7 @@ test('republisher.serving fails if the App Engine service is deleted but the app
   assert.equal(await statusOf('republisher.serving', deleted), 'fail');
 });
 
-test('iam.dead-lettering requires no grant if no dead-letter policy is described or set', async () => {
+test('the check iam.dead-lettering requires no grant if the subscription has no dead-letter policy', async () => {
   const ungranted = (live: object) =>
     deploymentAfter((w) => {
       w.grants.subscription.members.pop();
@@ -367,7 +367,7 @@ const LIMITS: readonly Limit[] = [
 ];
 
 for (const [code, change, holds, breaks, isLive] of LIMITS) {
-  test(`${code} passes at ${holds} and is the only failure at ${breaks}`, async () => {
+  test(`the timeout check accepts the value ${holds}, and reports only ${code} for ${breaks}`, async () => {
     const [good, bad] = [await prove(change(holds), isLive), await prove(change(breaks), isLive)];
     assert.deepEqual([good.verdict, bad.verdict], ['fit', 'broken']);
     assert.ok(good.inequalities.some((each) => each.code === code));
@@ -378,20 +378,20 @@ for (const [code, change, holds, breaks, isLive] of LIMITS) {
   });
 }
 
-test("a live windows check names each value's source, and is unknown if a value is unreadable", async () => {
+test("the live timeout check names each value's source, and returns unknown if a value is unreadable", async () => {
   const [{ left, right } = assert.fail()] = (await prove(set({}), true)).inequalities;
   assert.deepEqual([left.from, right.from], ['default of DEDUP_RETENTION', 'subscription orders-sub']);
   assert.equal((await prove((w) => (w.refusal = [/snapshots/, 403]), true)).verdict, 'unknown');
 });
 
-test('a windows check with nothing to compare is unknown and does not pass', async () => {
+test('desk windows returns unknown instead of passing if a consumer has no timeouts to compare', async () => {
   assert.partialDeepStrictEqual(await deskWorld().ask('windows', { consumer: 'plain' }), {
     fit: false,
     functions: [{ verdict: 'unknown' }],
   });
 });
 
-test('a traffic threshold ignores a short peak, and is unknown without samples', async () => {
+test('a traffic threshold ignores a three-minute peak, and its state is unknown without metrics', async () => {
   const statesOf = async (change: Change) =>
     (await readTraffic(deploymentAfter(change))).functions[0]?.thresholds.map(({ state }) => state);
   const peak =
@@ -406,7 +406,7 @@ test('a traffic threshold ignores a short peak, and is unknown without samples',
   assert.deepEqual(await statesOf((w) => (w.refusal = [/monitoring/, 403])), ['unknown', 'unknown']);
 });
 
-test('docs/desk.md names every check', () => {
+test('docs/desk.md names every doctor check', () => {
   const page = readFileSync(new URL('../../../docs/desk.md', import.meta.url), 'utf8');
   assert.deepEqual(
     Object.keys(CHECKS).filter((id) => !page.includes(`\`${id}\``)),

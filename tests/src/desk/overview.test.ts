@@ -81,7 +81,7 @@ async function follow(words: RegExp): Promise<string> {
   return read(link?.[1] ?? assert.fail(`The overview has no link that matches ${words}.`));
 }
 
-test('no check fails on a toolkit that has just started', () =>
+test('no doctor check fails on a local stack that has just started', () =>
   comesToShow('api/v1/doctor', /^\{"at"(?!.*"fail")/));
 
 test("lookup reports a message's state in claims, streams and schedules", async () => {
@@ -101,7 +101,7 @@ test("lookup reports a message's state in claims, streams and schedules", async 
   await comesToShow('lookup?sequenceKey=customer-7&number=2', /fifo: done/);
 });
 
-test('the doctor detects a counter that is behind its consumer, and counters advance only moves it forward', async () => {
+test('the doctor detects a sequence counter that is too low, and "counters advance" can only raise it', async () => {
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '1' });
   await publish('fifo-in', { sequenceKey: 'restored', sequenceEpoch: 'e', sequence: '2' });
   await firestoreCounters(firestore).take('restored', { id: 'before the backup', count: 1, epoch: 'e' });
@@ -163,7 +163,7 @@ test('the overview reports a paused queue', () =>
     post(`/v2/projects/${projectId}/locations/us-central1/queues/delay-queue:pause`),
   ));
 
-test('lookup reports that a schedule in the paused queue is overdue', async () => {
+test('lookup reports a schedule as overdue if its task queue is paused', async () => {
   await publish('delay-in', { delay: '30', scheduleKey: 'soon' });
   await comesToShow('lookup?scheduleKey=soon', /delay: waiting/);
   await toolkit.clock.advance(31_000);
@@ -178,7 +178,7 @@ test('the overview reports a disabled App Engine application and links to the ru
   assert.equal((await fetch(`${control}/desk/docs/incidents/..%2Fdesk.md`)).status, 404);
 });
 
-test('the overview and windows pages link to the runbook for RETENTION_TOO_SHORT', async () => {
+test("Desk's overview and timeout check pages link to the runbook for RETENTION_TOO_SHORT", async () => {
   const link = /<a href="\/desk\/docs\/incidents\/short-records\.md">/;
   await isToldAtOnce(/RETENTION_TOO_SHORT/, () =>
     pubsub.subscription('dedup-in-sub').setMetadata({ messageRetentionDuration: 31 * 86_400 }),

@@ -102,7 +102,7 @@ test('an edited dead letter is relaunched only to its own function', async () =>
   assert.deepEqual([await take('dedup-out-sub'), await take('bystander')], [['pay'], []]);
 });
 
-test('probes from the page, API and command reach the functions but no subscriber', async () => {
+test('doctor probe messages from the web page, API and CLI reach the functions but no subscriber', async () => {
   const groups = await text('/desk/api/v1/dead-letters/groups');
   const { findings } = await api<Diagnosis>('doctor/probe', { waitSeconds: 120 });
   assert.deepEqual(

@@ -52,7 +52,7 @@ test('no page in the navigation menu writes to Firestore', async () => {
   assert.deepEqual(stack.faults.log(), []);
 });
 
-test('Firestore denies every change at its first write', async (t) => {
+test("with a viewer's service account, Firestore denies every modifying Desk action at its first write", async (t) => {
   const changes = ACTIONS.filter((action) => 'outcome' in action);
   for (const { name, parameters } of changes) {
     const input = Object.entries(parameters)

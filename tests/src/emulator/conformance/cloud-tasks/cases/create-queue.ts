@@ -14,7 +14,7 @@ const withRates = (world: TasksWorld, rateLimits: object) => openQueue(world, { 
 const withRetry = (world: TasksWorld, retryConfig: object) => openQueue(world, { retryConfig });
 
 export const createQueueCases: readonly TasksCase[] = [
-  of('creates a queue in the RUNNING state and returns it', CREATE_QUEUE, async (world) => {
+  of('CreateQueue creates a queue in the RUNNING state and returns it', CREATE_QUEUE, async (world) => {
     const [queue] = await world.client().createQueue({ parent: world.parent, queue: { name: world.queue } });
     assert.deepEqual([queue.name, queue.state], [world.queue, 'RUNNING']);
     const [got] = await world.client().getQueue({ name: world.queue });
@@ -39,22 +39,22 @@ export const createQueueCases: readonly TasksCase[] = [
   of('CreateQueue returns INVALID_ARGUMENT for a malformed name', RECORDED, async (world) => {
     await refused(create(world, 'no-queue'), 'INVALID_ARGUMENT', BAD_NAME);
   }),
-  of('accepts a queue ID of 100 characters', QUEUE, async (world) => {
+  of('CreateQueue accepts a queue ID of 100 characters', QUEUE, async (world) => {
     await create(world, `${world.parent}/queues/${'q'.repeat(100)}`);
   }),
-  of('rejects a queue ID of 101 characters', QUEUE, async (world) => {
+  of('CreateQueue rejects a queue ID of 101 characters', QUEUE, async (world) => {
     await refused(create(world, `${world.parent}/queues/${'q'.repeat(101)}`), 'INVALID_ARGUMENT', BAD_NAME);
   }),
-  of('accepts letters, digits and hyphens in a queue ID', QUEUE, async (world) => {
+  of('CreateQueue accepts letters, digits and hyphens in a queue ID', QUEUE, async (world) => {
     await create(world, `${world.parent}/queues/Aa-09`);
   }),
-  of('rejects an underscore in a queue ID', QUEUE, async (world) => {
+  of('CreateQueue rejects an underscore in a queue ID', QUEUE, async (world) => {
     await refused(create(world, `${world.parent}/queues/a_b`), 'INVALID_ARGUMENT', BAD_NAME);
   }),
-  of('rejects an empty queue ID', QUEUE, async (world) => {
+  of('CreateQueue rejects an empty queue ID', QUEUE, async (world) => {
     await refused(create(world, `${world.parent}/queues/`), 'INVALID_ARGUMENT', BAD_NAME);
   }),
-  of('accepts colons and periods in a project ID', QUEUE, async (world) => {
+  of('CreateQueue accepts colons and periods in a project ID', QUEUE, async (world) => {
     const parent = 'projects/example.com:a-1/locations/us-central1';
     await world.call('CreateQueue', { parent, queue: { name: `${parent}/queues/q` } });
   }),
@@ -100,56 +100,56 @@ export const createQueueCases: readonly TasksCase[] = [
 const limits = section('Limits of a queue');
 
 export const queueLimitCases: readonly TasksCase[] = [
-  limits('accepts 500 dispatches per second', RATE_LIMITS, async (world) => {
+  limits('CreateQueue accepts 500 dispatches per second', RATE_LIMITS, async (world) => {
     await withRates(world, { maxDispatchesPerSecond: 500 });
   }),
-  limits('rejects more than 500 dispatches per second', RATE_LIMITS, async (world) => {
+  limits('CreateQueue rejects more than 500 dispatches per second', RATE_LIMITS, async (world) => {
     await refused(
       withRates(world, { maxDispatchesPerSecond: 500.1 }),
       'INVALID_ARGUMENT',
       /maxDispatchesPerSecond/,
     );
   }),
-  limits('rejects a negative dispatch rate', RATE_LIMITS, async (world) => {
+  limits('CreateQueue rejects a negative dispatch rate', RATE_LIMITS, async (world) => {
     await refused(withRates(world, { maxDispatchesPerSecond: -1 }), 'INVALID_ARGUMENT');
   }),
-  limits('accepts 5,000 concurrent dispatches', RATE_LIMITS, async (world) => {
+  limits('CreateQueue accepts 5,000 concurrent dispatches', RATE_LIMITS, async (world) => {
     await withRates(world, { maxConcurrentDispatches: 5000 });
   }),
-  limits('rejects 5,001 concurrent dispatches', RATE_LIMITS, async (world) => {
+  limits('CreateQueue rejects 5,001 concurrent dispatches', RATE_LIMITS, async (world) => {
     await refused(
       withRates(world, { maxConcurrentDispatches: 5001 }),
       'INVALID_ARGUMENT',
       /maxConcurrentDispatches/,
     );
   }),
-  limits('rejects a negative number of concurrent dispatches', RATE_LIMITS, async (world) => {
+  limits('CreateQueue rejects a negative number of concurrent dispatches', RATE_LIMITS, async (world) => {
     await refused(withRates(world, { maxConcurrentDispatches: -1 }), 'INVALID_ARGUMENT');
   }),
-  limits('accepts a maxAttempts of -1, which means unlimited', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue accepts a maxAttempts of -1, which means unlimited', RETRY_CONFIG, async (world) => {
     const { retryConfig } = await withRetry(world, { maxAttempts: -1 });
     assert.equal(retryConfig['maxAttempts'], -1);
   }),
-  limits('rejects a maxAttempts of -2', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue rejects a maxAttempts of -2', RETRY_CONFIG, async (world) => {
     await refused(withRetry(world, { maxAttempts: -2 }), 'INVALID_ARGUMENT', /maxAttempts/);
   }),
-  limits('rejects a negative maxDoublings', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue rejects a negative maxDoublings', RETRY_CONFIG, async (world) => {
     await refused(withRetry(world, { maxDoublings: -1 }), 'INVALID_ARGUMENT', /maxDoublings/);
   }),
-  limits('rejects a negative minBackoff', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue rejects a negative minBackoff', RETRY_CONFIG, async (world) => {
     await refused(withRetry(world, { minBackoff: seconds(-1) }), 'INVALID_ARGUMENT', /minBackoff/);
   }),
-  limits('accepts a minBackoff equal to maxBackoff', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue accepts a minBackoff equal to maxBackoff', RETRY_CONFIG, async (world) => {
     await withRetry(world, { minBackoff: seconds(5), maxBackoff: seconds(5) });
   }),
-  limits('rejects a minBackoff above maxBackoff', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue rejects a minBackoff above maxBackoff', RETRY_CONFIG, async (world) => {
     await refused(
       withRetry(world, { minBackoff: seconds(6), maxBackoff: seconds(5) }),
       'INVALID_ARGUMENT',
       /minBackoff/,
     );
   }),
-  limits('truncates maxRetryDuration to whole seconds', RETRY_CONFIG, async (world) => {
+  limits('CreateQueue truncates maxRetryDuration to whole seconds', RETRY_CONFIG, async (world) => {
     const { retryConfig } = await withRetry(world, {
       maxRetryDuration: { seconds: '9', nanos: 900_000_000 },
     });
@@ -157,12 +157,16 @@ export const queueLimitCases: readonly TasksCase[] = [
   }),
   // The reference says that all backoffs are truncated. But the service's own default is 0.1 s, so values below a
   // second are kept.
-  limits('truncates backoffs of one second or more to whole seconds', RETRY_CONFIG, async (world) => {
-    const { retryConfig } = await withRetry(world, {
-      minBackoff: { seconds: '1', nanos: 700_000_000 },
-      maxBackoff: { seconds: '9', nanos: 1 },
-    });
-    assert.deepEqual(retryConfig['minBackoff'], { seconds: '1', nanos: 0 });
-    assert.deepEqual(retryConfig['maxBackoff'], { seconds: '9', nanos: 0 });
-  }),
+  limits(
+    'CreateQueue truncates backoffs of one second or more to whole seconds',
+    RETRY_CONFIG,
+    async (world) => {
+      const { retryConfig } = await withRetry(world, {
+        minBackoff: { seconds: '1', nanos: 700_000_000 },
+        maxBackoff: { seconds: '9', nanos: 1 },
+      });
+      assert.deepEqual(retryConfig['minBackoff'], { seconds: '1', nanos: 0 });
+      assert.deepEqual(retryConfig['maxBackoff'], { seconds: '9', nanos: 0 });
+    },
+  ),
 ];

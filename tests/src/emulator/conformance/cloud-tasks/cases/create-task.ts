@@ -47,27 +47,27 @@ export const taskNameCases: readonly TasksCase[] = [
     await openQueue(world);
     await refused(world.call('CreateTask', { parent: world.queue }), 'INVALID_ARGUMENT');
   }),
-  of('accepts letters, digits, hyphens and underscores in a task ID', TASK, async (world) => {
+  of('CreateTask accepts letters, digits, hyphens and underscores in a task ID', TASK, async (world) => {
     await openQueue(world);
     assert.equal((await waiting(world, 'Aa-0_9')).name, taskName(world, 'Aa-0_9'));
   }),
-  of('returns INVALID_ARGUMENT for a period in a task ID', RECORDED, async (world) => {
+  of('CreateTask returns INVALID_ARGUMENT for a period in a task ID', RECORDED, async (world) => {
     await openQueue(world);
     await refused(waiting(world, 'a.b'), 'INVALID_ARGUMENT', badId('a.b'));
   }),
-  of('returns INVALID_ARGUMENT for an empty task ID', RECORDED, async (world) => {
+  of('CreateTask returns INVALID_ARGUMENT for an empty task ID', RECORDED, async (world) => {
     await openQueue(world);
     await refused(waiting(world, ''), 'INVALID_ARGUMENT', badId(''));
   }),
-  of('accepts a task ID of 500 characters', RECORDED, async (world) => {
+  of('CreateTask accepts a task ID of 500 characters', RECORDED, async (world) => {
     await openQueue(world);
     await waiting(world, 'x'.repeat(500));
   }),
-  of('rejects a task ID of 501 characters', RECORDED, async (world) => {
+  of('CreateTask rejects a task ID of 501 characters', RECORDED, async (world) => {
     await openQueue(world);
     await refused(waiting(world, 'x'.repeat(501)), 'INVALID_ARGUMENT', badId('x'.repeat(501)));
   }),
-  of('returns INVALID_ARGUMENT for a task name in another queue', RECORDED, async (world) => {
+  of('CreateTask returns INVALID_ARGUMENT for a task name in another queue', RECORDED, async (world) => {
     await openQueue(world);
     const other = `${world.parent}/queues/another`;
     await refused(
@@ -76,24 +76,24 @@ export const taskNameCases: readonly TasksCase[] = [
       `The queue name from request ('${world.queue}') must be the same as the queue name in the named task ('${other}').`,
     );
   }),
-  of('returns ALREADY_EXISTS for the name of a pending task', RECORDED, async (world) => {
+  of('CreateTask returns ALREADY_EXISTS for the name of a pending task', RECORDED, async (world) => {
     await openQueue(world);
     await waiting(world, 't');
     await refused(waiting(world, 't'), 'ALREADY_EXISTS', EXISTS);
   }),
-  of('returns ALREADY_EXISTS for the name of a recently executed task', METHODS, async (world) => {
+  of('CreateTask returns ALREADY_EXISTS for the name of a recently executed task', METHODS, async (world) => {
     await openQueue(world);
     await createTask(world, {}, 't');
     await world.pass(0);
     await refused(createTask(world, {}, 't'), 'ALREADY_EXISTS', EXISTS);
   }),
-  of('returns ALREADY_EXISTS for the name of a recently deleted task', METHODS, async (world) => {
+  of('CreateTask returns ALREADY_EXISTS for the name of a recently deleted task', METHODS, async (world) => {
     await openQueue(world);
     await waiting(world, 't');
     await world.call('DeleteTask', byName(world, 't'));
     await refused(waiting(world, 't'), 'ALREADY_EXISTS', EXISTS);
   }),
-  of('returns ALREADY_EXISTS for the name of a recently purged task', METHODS, async (world) => {
+  of('CreateTask returns ALREADY_EXISTS for the name of a recently purged task', METHODS, async (world) => {
     await openQueue(world);
     await waiting(world, 't');
     await world.call('PurgeQueue', { name: world.queue });

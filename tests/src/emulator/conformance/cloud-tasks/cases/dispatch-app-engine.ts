@@ -20,7 +20,7 @@ async function timeout(world: TasksWorld): Promise<void> {
 
 export const dispatchAppEngineCases: readonly TasksCase[] = [
   of(
-    'sends the queue name, task name and schedule time in X-AppEngine headers',
+    'an App Engine request has the queue name, task name and schedule time in X-AppEngine headers',
     APP_ENGINE_HANDLER,
     async (world) => {
       await dispatchedAppEngine(world);
@@ -66,7 +66,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
     assert.equal((await dispatchedAppEngine(world)).headers['user-agent'], AGENT);
   }),
   of(
-    "appends App Engine's User-Agent to the caller's in the dispatched request",
+    "an App Engine request has the caller's User-Agent followed by App Engine's",
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers } = await dispatchedAppEngine(world, { headers: { 'User-Agent': 'mine' } });
@@ -83,7 +83,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
       );
     },
   ),
-  of("sends the caller's Content-Type to App Engine", APP_ENGINE_REQUEST, async (world) => {
+  of("an App Engine request keeps the caller's Content-Type", APP_ENGINE_REQUEST, async (world) => {
     const headers = { 'Content-Type': 'application/json' };
     assert.equal(
       (await dispatchedAppEngine(world, { headers, body: Buffer.from('{}') })).headers['content-type'],
@@ -91,7 +91,7 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
     );
   }),
   of(
-    'ignores caller values for the Host, X-Google-* and X-AppEngine-* headers',
+    'an App Engine request omits caller values for the Host, X-Google-* and X-AppEngine-* headers',
     APP_ENGINE_REQUEST,
     async (world) => {
       const { headers } = await dispatchedAppEngine(world, {
@@ -107,21 +107,33 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
       assert.notEqual(headers.host, 'forged.example');
     },
   ),
-  of('sends the relative URI to the service', APP_ENGINE_REQUEST, async (world) => {
+  of('an App Engine task is dispatched to its relative URI', APP_ENGINE_REQUEST, async (world) => {
     assert.equal((await dispatchedAppEngine(world, { relativeUri: '/a/b?c=d' })).url, '/a/b?c=d');
   }),
-  of('sends the path / if there is no relative URI', APP_ENGINE_REQUEST, async (world) => {
-    assert.equal((await dispatchedAppEngine(world)).url, '/');
-  }),
-  of('sends to the default service if there is no routing', APP_ENGINE_REQUEST, async (world) => {
-    await dispatchedAppEngine(world);
-    assert.deepEqual(world.routings, [{}]);
-  }),
-  of('sends to the service, version and instance of the task', APP_ENGINE_REQUEST, async (world) => {
-    const appEngineRouting = { service: 'worker', version: 'v1', instance: '2' };
-    await dispatchedAppEngine(world, { appEngineRouting });
-    assert.deepEqual(world.routings, [appEngineRouting]);
-  }),
+  of(
+    'an App Engine task without a relative URI is dispatched to the path /',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      assert.equal((await dispatchedAppEngine(world)).url, '/');
+    },
+  ),
+  of(
+    'an App Engine task without routing is dispatched to the default service',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      await dispatchedAppEngine(world);
+      assert.deepEqual(world.routings, [{}]);
+    },
+  ),
+  of(
+    'an App Engine task is dispatched to the service, version and instance in its routing',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      const appEngineRouting = { service: 'worker', version: 'v1', instance: '2' };
+      await dispatchedAppEngine(world, { appEngineRouting });
+      assert.deepEqual(world.routings, [appEngineRouting]);
+    },
+  ),
   of("the queue's routing override replaces the task's routing", QUEUE, async (world) => {
     await openQueue(world, { appEngineRoutingOverride: { service: 'override' } });
     await createTask(world, {
@@ -136,15 +148,20 @@ export const dispatchAppEngineCases: readonly TasksCase[] = [
     await world.pass(0);
     assert.deepEqual([world.target.received.length, world.routings], [1, []]);
   }),
-  of('does not follow a redirect from App Engine', APP_ENGINE_REQUEST, async (world) => {
-    world.target.answer.with = (n) => (n === 0 ? { status: 302, headers: { location: '/elsewhere' } } : 200);
-    await dispatchedAppEngine(world, { relativeUri: '/task' });
-    await world.pass(DAY_MS);
-    assert.deepEqual(
-      world.target.received.map(({ url }) => url),
-      ['/task', '/task'],
-    );
-  }),
+  of(
+    'an App Engine task is retried at its original URI after a redirect response',
+    APP_ENGINE_REQUEST,
+    async (world) => {
+      world.target.answer.with = (n) =>
+        n === 0 ? { status: 302, headers: { location: '/elsewhere' } } : 200;
+      await dispatchedAppEngine(world, { relativeUri: '/task' });
+      await world.pass(DAY_MS);
+      assert.deepEqual(
+        world.target.received.map(({ url }) => url),
+        ['/task', '/task'],
+      );
+    },
+  ),
   of('a 204 response from App Engine is a success', APP_ENGINE_REQUEST, async (world) => {
     world.target.answer.with = () => 204;
     await dispatchedAppEngine(world);

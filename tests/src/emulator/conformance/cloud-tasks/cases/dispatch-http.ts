@@ -16,7 +16,7 @@ const RESERVED = {
 
 export const dispatchHttpCases: readonly TasksCase[] = [
   of(
-    'sends the queue name, task name and schedule time in X-CloudTasks headers',
+    "an HTTP task's request has the queue name, task name and schedule time in X-CloudTasks headers",
     HTTP_HANDLER,
     async (world) => {
       await openQueue(world);
@@ -57,20 +57,28 @@ export const dispatchHttpCases: readonly TasksCase[] = [
   of('the User-Agent is Google-Cloud-Tasks', RECORDED, async (world) => {
     assert.equal((await dispatchedHttp(world)).headers['user-agent'], 'Google-Cloud-Tasks');
   }),
-  of("replaces the caller's User-Agent", HTTP_REQUEST, async (world) => {
-    const { headers } = await dispatchedHttp(world, { headers: { 'user-agent': 'mine' } });
-    assert.equal(headers['user-agent'], 'Google-Cloud-Tasks');
-  }),
-  of("computes Host and Content-Length, ignoring the caller's values", HTTP_REQUEST, async (world) => {
-    const headers = { Host: 'forged.example', 'Content-Length': '999' };
-    const received = await dispatchedHttp(world, { headers, body: Buffer.from('body') });
-    assert.deepEqual(
-      [received.headers.host, received.headers['content-length']],
-      [new URL(world.target.url).host, '4'],
-    );
-  }),
   of(
-    'ignores caller values for the X-CloudTasks-*, X-Google-* and X-AppEngine-* headers',
+    "an HTTP task's request has the User-Agent Google-Cloud-Tasks even if the caller set another",
+    HTTP_REQUEST,
+    async (world) => {
+      const { headers } = await dispatchedHttp(world, { headers: { 'user-agent': 'mine' } });
+      assert.equal(headers['user-agent'], 'Google-Cloud-Tasks');
+    },
+  ),
+  of(
+    "an HTTP task's request has computed Host and Content-Length headers, not the caller's values",
+    HTTP_REQUEST,
+    async (world) => {
+      const headers = { Host: 'forged.example', 'Content-Length': '999' };
+      const received = await dispatchedHttp(world, { headers, body: Buffer.from('body') });
+      assert.deepEqual(
+        [received.headers.host, received.headers['content-length']],
+        [new URL(world.target.url).host, '4'],
+      );
+    },
+  ),
+  of(
+    "an HTTP task's request omits caller values for X-CloudTasks-*, X-Google-* and X-AppEngine-* headers",
     HTTP_REQUEST,
     async (world) => {
       const { headers } = await dispatchedHttp(world, { headers: RESERVED });
@@ -82,25 +90,29 @@ export const dispatchHttpCases: readonly TasksCase[] = [
       );
     },
   ),
-  of('does not add a default Content-Type to an HTTP request', HTTP_REQUEST, async (world) => {
+  of("an HTTP task's request has no default Content-Type", HTTP_REQUEST, async (world) => {
     assert.equal(
       (await dispatchedHttp(world, { body: Buffer.from('{}') })).headers['content-type'],
       undefined,
     );
   }),
-  of("sends the caller's Content-Type and custom headers", HTTP_REQUEST, async (world) => {
-    const headers = { 'Content-Type': 'application/json', 'X-Mine': 'a, b' };
-    const received = await dispatchedHttp(world, { headers, body: Buffer.from('{}') });
-    assert.deepEqual(
-      [received.headers['content-type'], received.headers['x-mine']],
-      ['application/json', 'a, b'],
-    );
-  }),
-  of('sends a binary body unchanged', HTTP_REQUEST, async (world) => {
+  of(
+    "an HTTP task's request keeps the caller's Content-Type and custom headers",
+    HTTP_REQUEST,
+    async (world) => {
+      const headers = { 'Content-Type': 'application/json', 'X-Mine': 'a, b' };
+      const received = await dispatchedHttp(world, { headers, body: Buffer.from('{}') });
+      assert.deepEqual(
+        [received.headers['content-type'], received.headers['x-mine']],
+        ['application/json', 'a, b'],
+      );
+    },
+  ),
+  of("an HTTP task's binary body is dispatched unchanged", HTTP_REQUEST, async (world) => {
     const body = Buffer.from([0x1f, 0x8b, 0x08, 0x00, 0xff, 0xfe, 0x80]);
     assert.deepEqual((await dispatchedHttp(world, { body })).body, body);
   }),
-  of('sends the path and query unchanged', HTTP_REQUEST, async (world) => {
+  of("an HTTP task's URL path and query are dispatched unchanged", HTTP_REQUEST, async (world) => {
     assert.equal((await dispatchedHttp(world, {}, '/a%20b/?c=%2Fd&e')).url, '/a%20b/?c=%2Fd&e');
   }),
   ...['POST', 'GET', 'HEAD', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'].map((httpMethod) =>

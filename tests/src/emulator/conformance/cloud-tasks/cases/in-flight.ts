@@ -30,13 +30,17 @@ async function hanging(world: TasksWorld, settings: object = {}): Promise<void> 
 const received = ({ target }: TasksWorld): number => target.received.length;
 
 export const inFlightCases: readonly TasksCase[] = [
-  of('closes the connection to the target when the dispatch deadline passes', TASK, async (world) => {
-    await hanging(world, { retryConfig: { minBackoff: seconds(100) } });
-    assert.equal(world.target.hanging(), 1);
-    await world.pass(15_000);
-    for (let round = 0; round < 24_000 && world.target.hanging() > 0; round += 1) await wait(5);
-    assert.equal(world.target.hanging(), 0, 'the request is still open');
-  }),
+  of(
+    'the server closes the connection to the target when the dispatch deadline passes',
+    TASK,
+    async (world) => {
+      await hanging(world, { retryConfig: { minBackoff: seconds(100) } });
+      assert.equal(world.target.hanging(), 1);
+      await world.pass(15_000);
+      for (let round = 0; round < 24_000 && world.target.hanging() > 0; round += 1) await wait(5);
+      assert.equal(world.target.hanging(), 0, 'the request is still open');
+    },
+  ),
   of('a paused queue does not retry a failed task until it is resumed', METHODS, async (world) => {
     await hanging(world);
     await world.call('PauseQueue', { name: world.queue });

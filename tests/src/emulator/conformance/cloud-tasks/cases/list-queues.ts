@@ -20,7 +20,7 @@ async function open(world: TasksWorld, ...ids: readonly string[]): Promise<void>
 }
 
 export const listQueuesCases: readonly TasksCase[] = [
-  of('returns queues in lexicographical order', LIST_QUEUES, async (world) => {
+  of('ListQueues returns queues in lexicographical order', LIST_QUEUES, async (world) => {
     await open(world, 'c', 'a', 'b');
     assert.deepEqual((await page(world, {})).ids, ['a', 'b', 'c']);
   }),
@@ -32,7 +32,7 @@ export const listQueuesCases: readonly TasksCase[] = [
     }
     assert.deepEqual(ids, ['a', 'b', 'c', 'd', 'e']);
   }),
-  of('returns an empty token with the last page', LIST_QUEUES, async (world) => {
+  of('ListQueues returns an empty page token with the last page', LIST_QUEUES, async (world) => {
     await open(world, 'a', 'b', 'c');
     const first = await page(world, { pageSize: 2 });
     const second = await page(world, { pageSize: 2, pageToken: first.next });
@@ -47,7 +47,7 @@ export const listQueuesCases: readonly TasksCase[] = [
     await world.call('DeleteQueue', { name: `${world.parent}/queues/a` });
     assert.deepEqual((await page(world, {})).ids, ['b']);
   }),
-  of('accepts a page size above the maximum of 9,800', LIST_QUEUES, async (world) => {
+  of('ListQueues accepts a page size above the maximum of 9,800', LIST_QUEUES, async (world) => {
     await open(world, 'a');
     assert.deepEqual((await page(world, { pageSize: 9_801 })).ids, ['a']);
   }),
