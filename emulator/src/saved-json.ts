@@ -47,7 +47,7 @@ function previewValue(value: unknown): string {
   return text.length > MAX_PREVIEW_LENGTH ? `${text.slice(0, MAX_PREVIEW_LENGTH)}…` : text;
 }
 
-/** Returns the location of a field within the object at `place`. */
+/** Returns the location of a field within the object at `location`, for error messages. */
 export const fieldLocation = (location: string, field: string): string =>
   /^[A-Za-z_][A-Za-z0-9_]*$/.test(field) ? `${location}.${field}` : `${location}[${JSON.stringify(field)}]`;
 
@@ -233,7 +233,7 @@ export function shapeOf<Message>(type: protobuf.Type): {
   [Field in keyof Message]-?: Reader<Required<Message>[Field]>;
 } {
   const readers = type.fieldsArray.flatMap((field) => {
-    // Other field types only occur in settings that the servers reject.
+    // Skip fields without a reader. Their types only occur in settings that the servers reject.
     const [read, fallback] = field.map ? [strings, {}] : (readerOf(field) ?? []);
     if (read === undefined) return [];
     return [

@@ -63,7 +63,7 @@ async function serversOf(t: TestContext) {
   return { clock, parts, held };
 }
 
-test('prepare builds a state step by step and changes nothing until the state is applied', async (t) => {
+test("a server's prepare() parses a saved state incrementally and changes nothing until it is applied", async (t) => {
   const { clock, parts, held } = await serversOf(t);
   const prepared = parts.map(([server, saved]) => {
     const preparing = server.prepare(saved);

@@ -19,7 +19,7 @@ export type Lease = {
 
 export type LeaseEnd = 'acked' | 'failed' | 'revoked';
 
-/** A stream, a waiting pull, or the push to an endpoint. */
+/** A receiver of messages: a streaming pull, a waiting unary pull or a push endpoint. */
 export type Consumer = Readonly<{
   kind: 'stream' | 'pull' | 'push';
   ackDeadlineSeconds(): number;

@@ -7,7 +7,7 @@ import { subscriptionName, testServer, text, texts, until } from './test-server.
 const message = (content: string) => ({ data: Buffer.from(content) });
 const SUB = 'orders-sub';
 
-test('redelivers with a new ack ID when the ack deadline passes, and not before', async (t) => {
+test('a message is redelivered with a new ack ID when its ack deadline passes, and not before', async (t) => {
   const clock = manualClock();
   const { create, publish, pull, server } = await testServer(t, clock);
   await create('orders', SUB);
@@ -22,7 +22,7 @@ test('redelivers with a new ack ID when the ack deadline passes, and not before'
   assert.notEqual(second?.ackId, first?.ackId);
 });
 
-test('a longer configured deadline and ModifyAckDeadline hold the message longer', async (t) => {
+test('a longer ack deadline, set on the subscription or by ModifyAckDeadline, delays redelivery', async (t) => {
   const clock = manualClock();
   const { create, publish, pull, call } = await testServer(t, clock);
   await create('orders', SUB, { ackDeadlineSeconds: 60 });

@@ -9,7 +9,7 @@ const SUB = 'billing';
 const keyed = (data: string) => ({ data: Buffer.from(data), orderingKey: 'key' });
 const ORDERS = ['012', '021', '102', '120', '201', '210'].map((order) => order.split('').map(Number));
 
-test("with exactly-once, nacking a key's messages in any order succeeds and counts one attempt each", async (t) => {
+test('with exactly-once delivery, ordered messages can be nacked in any order, at one attempt each', async (t) => {
   for (const order of ORDERS) {
     const clock = manualClock();
     const { call, create, publish, pull } = await testServer(t, clock);
@@ -36,7 +36,7 @@ test("with exactly-once, nacking a key's messages in any order succeeds and coun
   }
 });
 
-test('a nack does not invalidate the IDs of later messages of its key in the same request', async (t) => {
+test('a nack does not invalidate other ack IDs of the same ordering key in the same request', async (t) => {
   for (const first of ['nack', 'extension'] as const) {
     const clock = manualClock();
     const running = await testServer(t, clock);
@@ -72,7 +72,7 @@ test('a nack does not invalidate the IDs of later messages of its key in the sam
   }
 });
 
-test('with exactly-once, an out-of-order ack fails transiently and succeeds with the earlier ack', async (t) => {
+test('with exactly-once delivery, an ack fails transiently unless earlier ordered messages are acked too', async (t) => {
   const { server, call, create, publish, pull } = await testServer(t);
   await create('orders', SUB, { enableMessageOrdering: true, enableExactlyOnceDelivery: true });
   await publish('orders', keyed('a'), keyed('b'));

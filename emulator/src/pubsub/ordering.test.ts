@@ -24,7 +24,7 @@ test('an outstanding message blocks its own ordering key but no other key', asyn
   assert.equal(texts(await running.pull(SUB)), 'a2,a3');
 });
 
-test("a key's messages are delivered in one batch, and later messages wait until the batch is acked", async (t) => {
+test('new messages of an ordering key wait until its previously delivered batch is fully acked', async (t) => {
   const running = await testServer(t, manualClock());
   await running.create('orders', SUB, ORDERED);
   await publishAll(running, 'a1', 'a2', 'a3');
@@ -74,7 +74,7 @@ test('an expired ack deadline redelivers the message and all later messages of i
   assert.equal(texts(await running.pull(SUB)), 'a2,a3');
 });
 
-test("the backoff of a key's first message delays that key but no other key", async (t) => {
+test('a message in retry backoff delays its own ordering key but no other key', async (t) => {
   const clock = manualClock();
   const running = await testServer(t, clock);
   const retryPolicy = { minimumBackoff: { seconds: 5 }, maximumBackoff: { seconds: 60 } };

@@ -45,7 +45,7 @@ for (const [nacks, minMs, maxMs] of [
   [5, 30_000, 60_000],
   [20, 59_999, 60_000],
 ] as const) {
-  test(`${nacks} nacks in a second delay other messages by ${minMs} to ${maxMs} ms`, async (t) => {
+  test(`with pushBackoff, ${nacks} nacks in a second delay other pushes by ${minMs} to ${maxMs} ms`, async (t) => {
     const { clock, isSent } = await publishAfterNacks(t, nacks, true);
     clock.advance(minMs);
     assert.equal(isSent(), false);

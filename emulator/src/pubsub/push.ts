@@ -152,7 +152,7 @@ export function startPush(ports: PushPorts, subscription: () => Subscription, co
     delivery.leave(consumer);
     closeWhenDone();
   };
-  // Joining delivers at once, so it comes last.
+  // Register the consumer last, because `join` starts delivering messages immediately.
   delivery.join(consumer);
   return {
     inFlight: () => inFlight.size + requests.beyond(),

@@ -41,7 +41,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 /** The endpoint's behavior for each successive request. */
 const answers = fc.array(fc.constantFrom('ok', 'ok', 'fail', 'hang'), { minLength: 1, maxLength: 8 });
 
-test('property: save and load redeliver interrupted pushes in order, but not acknowledged pushes', async (t) => {
+test('after a save and load, interrupted pushes are resent in order and acknowledged pushes are not', async (t) => {
   let onPush = (_text: string, _key: string, response: ServerResponse): void => void response.end();
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     const chunks: Buffer[] = [];

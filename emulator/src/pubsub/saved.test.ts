@@ -83,7 +83,7 @@ test('load restores every option of topics, subscriptions and snapshots', async 
   assert.deepEqual({ ...second.server.save(), nextMessageId: '' }, { ...saved, nextMessageId: '' });
 });
 
-test('load keeps message order and attempt counts, and requeues outstanding messages uncounted', async (t) => {
+test('loading a saved state requeues unacked messages in order without adding a delivery attempt', async (t) => {
   const clock = manualClock();
   const first = await testServer(t, clock);
   await first.call('CreateTopic', { name: topicName('dead') });
@@ -159,7 +159,7 @@ test('message IDs are not reused after a load, even if both clocks show the same
   assert.ok(before.every((id) => BigInt(id) < BigInt(after!)));
 });
 
-test('a real subscriber that is connected during a load receives what is published afterwards', async (t) => {
+test('a connected subscriber keeps receiving messages after the server loads a saved state', async (t) => {
   const running = await testServer(t);
   await running.create('orders', 'work');
   const saved = filed(running.server.save());
@@ -208,7 +208,7 @@ test('load fails open pulls and streams with UNAVAILABLE, invalidates ack IDs an
   assert.equal(texts(await running.pull('work')), 'a,b', 'the old ack ID settles nothing');
 });
 
-test("load aborts pushes in flight without settling them and starts the loaded state's pushes", async (t) => {
+test('loading a saved state aborts pushes in flight and starts pushing the loaded messages', async (t) => {
   const bodies: string[] = [];
   const closed: number[] = [];
   const target = createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -246,7 +246,7 @@ test('the retention of a loaded message is measured from its original publish ti
   assert.equal(texts(await second.pull('work')), '');
 });
 
-test('a message that is duplicated and acked twice is retained once and survives a load', async (t) => {
+test('a message duplicated by a fault and acked twice is replayed only once after save, load and seek', async (t) => {
   const faults = createFaults();
   const first = await testServer(t, manualClock(), undefined, faults);
   await first.create('orders', 'retains', { retainAckedMessages: true });

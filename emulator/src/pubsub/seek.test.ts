@@ -184,7 +184,7 @@ test('a detached subscription has no backlog and rejects pull, seek and snapshot
   await assert.rejects(pubsub.detachSubscription(SUB), { code: 5 });
 });
 
-test('detaching ends open streams and pushes', async (t) => {
+test('detaching a subscription ends its open streams and stops its pushes', async (t) => {
   const { call, create, publish, stream, server } = await testServer(t, manualClock(START));
   await create('orders', SUB);
   await create('orders', 'push-sub', { pushConfig: { pushEndpoint: 'http://127.0.0.1:1/' } });

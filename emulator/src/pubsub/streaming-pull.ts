@@ -85,7 +85,8 @@ function openStream(
         : {
             messages: Math.min(maxMessages - outstandingMessages, MAX_MESSAGES),
             bytes: Math.min(maxBytes - outstandingBytes, MAX_RESPONSE_BYTES),
-            // A message may exceed the response size limit if it is within the client's own byte limit.
+            // A single message may exceed the response size limit if the stream has nothing outstanding, or if the
+            // client's remaining byte limit is larger than a response.
             oversize: outstandingMessages === 0 || maxBytes - outstandingBytes > MAX_RESPONSE_BYTES,
             oneOfAKey: false,
             turn: MESSAGES_PER_TURN,
@@ -112,13 +113,13 @@ function openStream(
     congested = false;
     state.delivery.dispatch();
   });
-  // An earlier listener has already removed this consumer, so the messages go to another consumer.
+  // An earlier `cancelled` listener has already removed this consumer, so the unsent messages go to another consumer.
   call.once('cancelled', () => state.delivery.takeBack([...unsent].flat()));
   const confirm = (response: StreamingPullResponse): void => {
     call.write(response);
   };
   call.write({ subscriptionProperties: subscriptionPropertiesOf(state.config()) });
-  // This may reject the request, so it runs before the stream is registered as open.
+  // Apply the first request's acks before the stream is registered as open, because invalid acks reject the request.
   applyAcksAndDeadlines(state, firstRequest, confirm, dropsAck);
   state.open.set(consumer, abort);
   state.delivery.join(consumer);

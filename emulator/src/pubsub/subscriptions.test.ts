@@ -156,7 +156,7 @@ test('a subscription keeps its backlog after its topic is deleted and ignores a 
   await assert.rejects(pull('orders-sub'), { code: 5 });
 });
 
-test("every response shows a pull subscription's pushConfig as an empty message", async (t) => {
+test('create, get, update and list return an empty pushConfig, not null, for a pull subscription', async (t) => {
   const { pubsub, call } = await testServer(t);
   const [topic] = await pubsub.createTopic('orders');
   const [subscription, created] = await topic.createSubscription('orders-sub');

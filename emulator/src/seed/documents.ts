@@ -56,7 +56,7 @@ function parseTypedValue(type: string, value: unknown): unknown {
     case 'timestampValue':
       return typeof value === 'string' ? readTimestamp(value) : undefined;
     case 'bytesValue':
-      // Buffer.from skips the characters that are not base64.
+      // Validate the text first, because `Buffer.from` silently skips characters that are not base64.
       return typeof value === 'string' && /^[\w\s+/-]*={0,2}$/.test(value.trimEnd())
         ? Buffer.from(value, 'base64')
         : undefined;

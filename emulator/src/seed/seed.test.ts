@@ -9,7 +9,7 @@ import type { Stack } from '../stack/stack-types.ts';
 import { parseSeed } from './seed-file.ts';
 import { seedFrom } from './seed.ts';
 
-// Otherwise Google's clients first look for a metadata server.
+// Stop Google's clients from searching for a metadata server.
 process.env['METADATA_SERVER_DETECTION'] = 'none';
 
 const YAML = `
@@ -216,7 +216,7 @@ const REFUSED_BY_SERVER: readonly (readonly [text: string, says: RegExp])[] = [
 ];
 
 for (const [text, says] of REFUSED_BY_SERVER) {
-  test(`a server's error for the seed ${JSON.stringify(text)} includes the location`, async () => {
+  test(`startStack reports the file and line if a server rejects the seed ${JSON.stringify(text)}`, async () => {
     const started = startStack({ seed: parseSeed(text, 's.yaml') });
     await assert.rejects(started, (error: Error) => {
       assert.match(error.message, says);

@@ -67,7 +67,7 @@ export type SeedDescription = Readonly<{
     ttl?: Readonly<Record<string, string>>;
     /** Maps a collection path to the URL that receives an event for each new document. */
     triggers?: Readonly<Record<string, string>>;
-    /** As in a firestore.indexes.json. */
+    /** The composite indexes, in the format of firestore.indexes.json. */
     indexes?: readonly object[];
     fieldOverrides?: readonly object[];
   }>;

@@ -45,7 +45,7 @@ function clockOf(passes: () => number): Clock {
   };
 }
 
-/** The maximum time that one poll counts. */
+/** The most startup time that the supervisor counts for a single poll. */
 const LOOK_MS = 250;
 /** A clock that starts running once the child has written output. */
 const onceHeard = (lines: readonly string[]): Clock => clockOf(() => (lines.length > 0 ? LOOK_MS : 0));
@@ -53,7 +53,7 @@ const onceHeard = (lines: readonly string[]): Clock => clockOf(() => (lines.leng
 const listen = (port: number): string =>
   `(await import('node:net')).createServer().listen(${port}, '127.0.0.1');`;
 
-test('a child process runs with its young generation limited to 16 MB', async (t) => {
+test("a child process starts with V8's young generation limited to 16 MB", async (t) => {
   const source = (port: number): string => `console.log(process.execArgv.join(' ')); ${listen(port)}`;
   const { started, lines } = await program(t, source, { silenceMs: 60_000, totalMs: 600_000 });
   await started.start();
@@ -116,7 +116,7 @@ test('start kills a child that keeps writing output but never listens', async (t
   await assert.rejects(started.start(), /^Error: slow did not listen on port \d+ within 1 s: not yet/);
 });
 
-test('listens detects an open port even if this process stalls past the timeout', async (t) => {
+test('isPortListening detects an open port even if the calling process stalls past the timeout', async (t) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.after(() => server.close());

@@ -58,8 +58,8 @@ const POLL_INTERVAL_MS = 25;
 const GRACE_MS = 3_000;
 const RESTART_DELAY_MS = 500;
 /**
- * A child leaves the terminal's process group between fork and exec, so a Ctrl-C meant for the stack can kill it just
- * before that. A child that SIGINT kills during startup is relaunched up to this many times.
+ * The maximum number of relaunches of a child that SIGINT kills during startup. A Ctrl-C meant for the stack can reach
+ * a new child in the moment before it leaves the terminal's process group.
  */
 const MAX_RELAUNCHES = 3;
 /** The maximum wait for an exited child's remaining output, because another process may keep its pipes open. */
@@ -222,8 +222,8 @@ export function isPortListening(port: number, host = '127.0.0.1', timeoutMs = 2_
       resolve(isListening);
     };
     socket.once('connect', resolveWith(true)).once('error', resolveWith(false));
-    // After a stall, the timeout fires before the socket's pending events. Wait for those, which arrive in the same
-    // turn.
+    // If this process has stalled, the timeout fires before a pending `connect` event. Defer the result so that this
+    // event is handled first.
     socket.once('timeout', () => setImmediate(resolveWith(false)));
   });
 }

@@ -72,7 +72,10 @@ export function republisherChild(republisher: Republisher, settings: ChildSettin
   });
 }
 
-/** Outcomes are debug lines, so the processes log at that level and `filteredLog` drops the other debug lines. */
+/**
+ * The functions log message outcomes at debug level, so showing outcomes needs that level. `filteredLog` drops the
+ * other debug lines.
+ */
 const processVariables = ({ outcomes }: ChildSettings): Variables => ({
   NODE_ENV: 'production',
   ...(outcomes && { LOG_LEVEL: 'debug' }),
@@ -116,6 +119,6 @@ const emulatorVariables = ({ topology, addresses }: ChildSettings): Variables =>
   FIRESTORE_EMULATOR_HOST: addresses.firestore,
   CLOUD_TASKS_EMULATOR_HOST: addresses.tasks,
   LOCAL_STACK_CONTROL: addresses.control,
-  // Otherwise Google's clients first look for a metadata server that a laptop does not have.
+  // Stop Google's clients from searching for a metadata server, which a laptop does not have.
   METADATA_SERVER_DETECTION: 'none',
 });

@@ -62,7 +62,7 @@ for (const [route, days] of [
   ['delay', 45],
   ['pipeline', 91],
 ] as const) {
-  test(`a delay of ${days} days through ${route} arrives when it is due, not before`, async () => {
+  test(`a message delayed by ${days} days on the ${route} route arrives when it is due, not before`, async () => {
     await publish(`${route}-in`, { delay: String(days * 86_400) });
     await stack.clock.advance(days * DAY_MS - SECOND_MS);
     assert.deepEqual(await pull(`${route}-out-sub`), []);
@@ -87,7 +87,7 @@ test('an unacknowledged message is redelivered after its ack deadline', async ()
   assert.equal(second?.message.attributes?.['dedupId'], first?.message.attributes?.['dedupId']);
 });
 
-test("advancing the clock does not expire a function's lease before it can renew the lease", async () => {
+test('the dedup function forwards a repeated message only once if the clock is advanced while it works', async () => {
   await publish('dedup-in', { case: 'lease', dedupId: 'lease' });
   await stack.clock.advance(10 * MINUTE_MS);
   await publish('dedup-in', { case: 'lease', dedupId: 'lease' });
@@ -95,7 +95,7 @@ test("advancing the clock does not expire a function's lease before it can renew
   assert.equal((await pullSoon('dedup-out-sub')).length, 1);
 });
 
-test('a 45-day delay also works if the clock is running', async () => {
+test('a message delayed by 45 days arrives after advance() on a clock that is not frozen', async () => {
   stack.clock.resume();
   await publish('delay-in', { delay: String(45 * 86_400) });
   await stack.clock.advance(45 * DAY_MS + SECOND_MS);
@@ -103,7 +103,7 @@ test('a 45-day delay also works if the clock is running', async () => {
   assert.equal((await pullSoon('delay-out-sub')).length, 1);
 });
 
-test('advancing the clock never expires a topology subscription, even one loaded with a ttl', async () => {
+test("the toolkit's own subscriptions never expire, even if a loaded state gives them a ttl", async () => {
   const saved = stack.save() as unknown as { pubsub: { subscriptions: object[] } };
   const { subscriptions } = saved.pubsub;
   assert.equal(subscriptions.length, 10);

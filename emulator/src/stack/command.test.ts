@@ -31,7 +31,7 @@ test('a --faults file for a service that is not running gives a one-line error a
   );
 });
 
-test('SIGKILL frees all ports of a stack that runs only the servers', async (t) => {
+test('killing the emulator CLI with SIGKILL frees all its ports', async (t) => {
   const stack = run(t, ['--json', '--port-base', String(await freeBase())]);
   const ports = portsIn(await ready<StackAddresses>(stack));
   assert.equal(ports.length, 4);

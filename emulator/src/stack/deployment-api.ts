@@ -77,7 +77,7 @@ export function deploymentApi(ports: DeploymentPorts): RestHandler {
   };
 }
 
-/** Empty unless the consumer is one of the project's subscribers. */
+/** Returns the full names of a subscriber's subscriptions, or none if the project has no such subscriber. */
 function subscriptionsOf(
   { project, app }: DeploymentPorts['description'],
   consumer: string,
@@ -105,7 +105,7 @@ function pubsubReaders({ looks: { pubsub }, samples }: DeploymentPorts): Readers
     oldest: (name) => ({ points: samples.of(name, 'oldest') }),
     acknowledged: (name) => ({ points: samples.of(name, 'acknowledged') }),
     retried: (name) => ({ points: samples.of(name, 'retried') }),
-    // The stack does not time deliveries and tasks.
+    // These metrics are empty, because the stack does not measure handling time or task lateness.
     handling: () => ({ points: [] }),
     lateness: () => ({ points: [] }),
   };

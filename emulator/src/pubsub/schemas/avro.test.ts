@@ -39,7 +39,7 @@ test('Avro validation accepts the JSON encoding of every value type', () => {
   assert.equal(json({ more: 1 }), undefined, 'what the schema does not have is passed over');
 });
 
-test("Avro JSON errors use the service's recorded wording", () => {
+test('Avro JSON validation returns the same error messages as the real Pub/Sub service', () => {
   const { text: _, ...rest } = GOOD;
   assert.equal(judge(ALL, 'JSON', JSON.stringify(rest)), 'Field was not found in JSON object: text');
   const { maybe: __, ...undecided } = GOOD;

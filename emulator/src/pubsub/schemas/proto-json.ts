@@ -102,7 +102,7 @@ function isScalar(type: string, value: unknown): boolean {
   return type === 'string' || /^[A-Za-z0-9+/_-]*={0,2}$/.test(value);
 }
 
-/** Whether the value is an integer from `min` (inclusive) to `above` (exclusive). */
+/** Whether the value is an integer that is at least `min` and less than `maxExclusive`. */
 function isIntegerInRange(value: unknown, min: bigint, maxExclusive: bigint): boolean {
   const isDigits = typeof value === 'string' && /^-?\d+$/.test(value);
   if (!isDigits && !Number.isInteger(value)) return false;
